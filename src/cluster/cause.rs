@@ -14,6 +14,8 @@ pub enum Cause {
     Address(String),
     /// The host name could not be resolved.
     NameNotFound { host: String, why: String },
+    /// The name servers failed, or did not respond.
+    NameServer { host: String, why: String },
     /// Connection refused.
     Refused,
     /// The network or the host is unreachable.
@@ -219,6 +221,7 @@ impl Cause {
             | Self::Rejected(_)
             | Self::Proxy(_) => true,
             Self::Refused
+            | Self::NameServer { .. }
             | Self::NoRoute(_)
             | Self::Socket(_)
             | Self::ConnectTimeout
@@ -257,6 +260,9 @@ impl Cause {
                 "check that etcd is running and that this is its client URL, or pass another with --endpoints"
             }
             Self::NameNotFound { .. } => "check the name, or pass an IP address with --endpoints",
+            Self::NameServer { .. } => {
+                "check the name servers in /etc/resolv.conf, or pass an IP address with --endpoints"
+            }
             Self::Socket(_) => "check that etcd is running and that this is its socket",
             Self::Tls(cause, files) => return cause.hint(files),
             Self::TlsRequired | Self::ClosedEarly => {
@@ -293,7 +299,7 @@ impl fmt::Display for Cause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Address(why) | Self::Proxy(why) | Self::ServerMessage(why) => f.write_str(why),
-            Self::NameNotFound { host, why } => {
+            Self::NameNotFound { host, why } | Self::NameServer { host, why } => {
                 write!(f, "could not resolve the name {host:?} ({why})")
             }
             Self::Refused => f.write_str("connection refused"),

@@ -14,9 +14,10 @@ use tokio::time::{Instant, timeout_at};
 use super::Cluster;
 use super::cause::Cause;
 use super::conn::error_chain;
-use super::dial::{resolve, tls_handshake, with_deadline};
+use super::dial::{tls_handshake, with_deadline};
 use super::endpoint::{Address, Endpoint};
 use super::proxy::Proxy;
+use super::resolver::resolve;
 use super::tls::Tls;
 
 /// Maximum size of a page in bytes.

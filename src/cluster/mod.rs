@@ -15,6 +15,7 @@ pub(crate) mod past;
 pub(crate) mod peek;
 pub(crate) mod probe;
 pub(crate) mod range;
+pub mod resolver;
 pub(crate) mod snapshot;
 pub mod srv;
 pub mod target;

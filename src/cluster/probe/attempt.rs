@@ -12,9 +12,10 @@ use tokio_rustls::rustls::ClientConnection;
 use crate::cluster::cause::Cause;
 use crate::cluster::conn::Conn;
 use crate::cluster::diagnosis::more_specific_cause;
-use crate::cluster::dial::{race, resolve, tls_handshake, with_deadline};
+use crate::cluster::dial::{race, tls_handshake, with_deadline};
 use crate::cluster::endpoint::{Address, Endpoint};
 use crate::cluster::proxy::Proxy;
+use crate::cluster::resolver::resolve;
 use crate::cluster::target::Target;
 use crate::cluster::tls::{Tls, TlsCause, Validity};
 
