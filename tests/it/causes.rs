@@ -28,7 +28,6 @@ cause_tests! {
     // No connection.
     Address => missing_port_is_reported;
     NameNotFound => unknown_host_name_is_reported;
-    NameServer => unknown_host_name_is_reported;
     Refused => refused_connection_is_reported;
     NoRoute => unreachable_network_is_reported;
     Socket => missing_unix_socket_is_reported;
