@@ -44,6 +44,7 @@ pub mod snapshot;
 pub(crate) mod source;
 pub(crate) mod survey;
 pub(crate) mod terminal;
+pub mod text;
 pub(crate) mod varint;
 pub mod version;
 

@@ -30,7 +30,7 @@ const LAYERS: [(&str, &[&[&str]]); 9] = [
             &["proto", "arg", "grammar", "child", "input", "terminal", "files"],
             &["color", "json_text", "key_hash", "secret", "varint", "version"],
             &["go"],
-            &["buffer", "error", "hex"],
+            &["buffer", "error", "hex", "text"],
         ],
     ),
     (
