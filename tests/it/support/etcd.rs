@@ -14,7 +14,6 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use base64_simd::STANDARD;
-use rustix::fs::statvfs;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 use tokio::net::TcpSocket;
@@ -28,15 +27,13 @@ const START_TIMEOUT: Duration = Duration::from_secs(60);
 const ATTEMPTS: usize = 5;
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// Creates the directory of a server, in memory if there is enough space. etcd 3.4 syncs every write, and misses its
-/// deadlines if the disk is busy.
+/// Flags with which a single server elects itself after at most a tenth of a second, instead of a whole one.
+const QUICK_ELECTION: [&str; 2] = ["--heartbeat-interval=20", "--election-timeout=100"];
+
+/// Creates the directory of a server. It is not in memory, where the 128 MB that etcd preallocates for its WAL would
+/// take more CPU time than the rest of most tests.
 fn folder() -> TempDir {
-    const REQUIRED_BYTES: u64 = 4 << 30;
-    let memory = Path::new("/dev/shm");
-    let has_space =
-        statvfs(memory).is_ok_and(|disk| disk.f_bavail * disk.f_frsize >= REQUIRED_BYTES);
-    let folder = if has_space { TempDir::new_in(memory) } else { TempDir::new() };
-    folder.expect("could not create a directory for a server")
+    TempDir::new().expect("could not create a directory for a server")
 }
 
 /// A server, which a test may have stopped.
@@ -294,14 +291,13 @@ impl Etcd {
             .args(["--initial-advertise-peer-urls", &peer_url])
             .args(["--initial-cluster", &initial])
             .args(["--listen-metrics-urls", &format!("http://127.0.0.1:{health}")])
+            // No test requires the data after a power failure, or passwords that are hard to guess.
+            .args(["--unsafe-no-fsync", "--bcrypt-cost=4"])
+            .args(if self.peers.is_none() { &QUICK_ELECTION[..] } else { &[] })
             .args(&self.extra)
             .stdin(Stdio::null())
             .stdout(log.try_clone().expect("could not duplicate a file descriptor"))
             .stderr(log);
-        if self.minor != "3.4" {
-            // No test requires the data after a power failure.
-            command.arg("--unsafe-no-fsync");
-        }
         self.child = command.spawn().ok();
         self.child.is_some()
     }

@@ -11,7 +11,7 @@ use std::io::{self, Read, Write};
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock, Once};
 use std::thread::{self, JoinHandle, sleep};
 use std::time::{Duration, Instant};
 
@@ -19,6 +19,8 @@ use rustix::fs::{Mode, OFlags};
 use rustix::io::ioctl_fionread;
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use rustix::termios::{Winsize, tcsetwinsize};
+use signal_hook::consts::{SIGHUP, SIGINT, SIGQUIT};
+use signal_hook::flag::register_conditional_default;
 use tempfile::TempDir;
 
 use super::golden::{self, Call, Output};
@@ -332,6 +334,7 @@ impl Run {
 
     fn command(&self) -> (Command, Option<TempDir>, String) {
         skips::record_run();
+        restore_signals();
         let temporary =
             self.folder.is_none().then(|| TempDir::new().expect("could not create a directory"));
         let folder = match (&self.folder, &temporary) {
@@ -357,6 +360,18 @@ impl Run {
         );
         (command, temporary, description)
     }
+}
+
+/// Gives children the default disposition of the signals that background jobs and `nohup` ignore. A child inherits an
+/// ignored signal, but not a handler.
+fn restore_signals() {
+    static RESTORED: Once = Once::new();
+    RESTORED.call_once(|| {
+        for signal in [SIGHUP, SIGINT, SIGQUIT] {
+            register_conditional_default(signal, Arc::new(true.into()))
+                .expect("could not handle a signal");
+        }
+    });
 }
 
 /// A running client, killed on drop.
