@@ -5,10 +5,12 @@ use std::io;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Command, ExitStatus, Stdio};
+use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process, kill_process_group};
+use rustix::process::{Pid, Signal, kill_process, kill_process_group, test_kill_process_group};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGKILL, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
 use tokio::task::JoinHandle;
+use tokio::time::{sleep, timeout};
 use zeroize::Zeroizing;
 
 use crate::error::{Error, Result};
@@ -76,6 +78,24 @@ impl Running {
             }),
             Err(err) => Err(ChildError { message: err.to_string(), status: None }),
         }
+    }
+
+    /// Sends a signal to its process group, and kills the processes that are left after `grace`.
+    pub async fn terminate_group(mut self, signal: i32, grace: Duration) {
+        const POLL_INTERVAL: Duration = Duration::from_millis(10);
+        self.signal(signal);
+        let Some(group) = self.pid.filter(|_| self.leads_group) else { return };
+        let all_ended = async {
+            while test_kill_process_group(group).is_ok() {
+                sleep(POLL_INTERVAL).await;
+            }
+        };
+        if timeout(grace, all_ended).await.is_err() {
+            // The last one may just have ended.
+            let _ = kill_process_group(group, Signal::KILL);
+        }
+        // The status only reflects the signal.
+        let _ = self.end().await;
     }
 
     /// Sends it a signal, unless it has ended.

@@ -3,6 +3,10 @@
 use std::fmt;
 use std::io;
 
+use http::StatusCode;
+
+use super::change::Change;
+use super::grpc::{Code, Origin, Status};
 use super::system_words;
 use super::tls::{TlsCause, TlsFiles};
 use crate::go::size::bytes;
@@ -26,8 +30,12 @@ pub enum Cause {
     ConnectTimeout,
     /// The connection was established, but the server did not respond in time.
     NoResponse,
-    /// The proxy of `HTTPS_PROXY` refused the tunnel.
+    /// The proxy of `HTTPS_PROXY` is unavailable, or cannot reach the server.
     Proxy(String),
+    /// The proxy of `HTTPS_PROXY` refused the tunnel.
+    ProxyRefused(String),
+    /// The response is not gRPC, such as the error page of a load balancer.
+    HttpStatus(StatusCode),
     /// The TLS handshake failed.
     Tls(TlsCause, Box<TlsFiles>),
     /// Plain text was sent to a port that requires TLS.
@@ -41,7 +49,7 @@ pub enum Cause {
     /// The response took longer than `--command-timeout`.
     ResponseTimeout(String),
     /// A write was sent, but not confirmed in time. It may have been applied.
-    Unconfirmed { why: String, defragments: bool },
+    Unconfirmed { why: String, change: Change },
     /// The error message of a server that exceeded the deadline itself.
     ServerMessage(String),
     /// The port is for peer connections between members.
@@ -219,8 +227,10 @@ impl Cause {
             | Self::NotHttp2(_)
             | Self::PeerPort { .. }
             | Self::Rejected(_)
-            | Self::Proxy(_) => true,
+            | Self::ProxyRefused(_) => true,
+            Self::HttpStatus(status) => Code::from_http(*status) != Code::UNAVAILABLE,
             Self::Refused
+            | Self::Proxy(_)
             | Self::NameServer { .. }
             | Self::NoRoute(_)
             | Self::Socket(_)
@@ -272,14 +282,14 @@ impl Cause {
                 "connect to the server's client port, without an HTTP/1 proxy in between"
             }
             Self::ConnectTimeout | Self::NoResponse => {
-                "check that this is etcd's client port, or increase --dial-timeout"
+                "check that this is etcd's client port, or increase --dial-timeout and --command-timeout"
             }
             Self::ResponseTimeout(_) => "increase --command-timeout",
-            Self::Unconfirmed { defragments: true, .. } => {
+            Self::Unconfirmed { change: Change::Defragmentation, .. } => {
                 "`etcdctl endpoint status` shows the new size when it has finished; to wait for it, pass a longer --command-timeout"
             }
-            Self::Unconfirmed { defragments: false, .. } => {
-                "check the result before you repeat it; to wait longer, pass --command-timeout"
+            Self::Unconfirmed { change, .. } => {
+                return Some(format!("{}; to wait longer, pass --command-timeout", change.hint()));
             }
             Self::PeerPort { clients } if !clients.is_empty() => {
                 return Some(format!("use the client URL: {}", clients.join(", ")));
@@ -287,6 +297,8 @@ impl Cause {
             Self::PeerPort { .. } => "use the client port, which is usually 2379",
             Self::Rejected(why) => return Some(why.hint()),
             Self::NoRoute(_)
+            | Self::HttpStatus(_)
+            | Self::ProxyRefused(_)
             | Self::Proxy(_)
             | Self::ConnectionLost(_)
             | Self::ServerMessage(_) => return None,
@@ -295,12 +307,27 @@ impl Cause {
     }
 }
 
+impl From<Status> for Cause {
+    fn from(status: Status) -> Self {
+        match status.origin {
+            Origin::Http(status) => Self::HttpStatus(status),
+            _ => Self::ServerMessage(status.message),
+        }
+    }
+}
+
 impl fmt::Display for Cause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Address(why) | Self::Proxy(why) | Self::ServerMessage(why) => f.write_str(why),
+            Self::Address(why)
+            | Self::Proxy(why)
+            | Self::ProxyRefused(why)
+            | Self::ServerMessage(why) => f.write_str(why),
             Self::NameNotFound { host, why } | Self::NameServer { host, why } => {
                 write!(f, "could not resolve the name {host:?} ({why})")
+            }
+            Self::HttpStatus(status) => {
+                write!(f, "a proxy or web server responds with HTTP status {status}")
             }
             Self::Refused => f.write_str("connection refused"),
             Self::NoRoute(why) => write!(f, "could not connect ({why})"),
@@ -317,10 +344,10 @@ impl fmt::Display for Cause {
             Self::PeerPort { .. } => f.write_str("this is a peer port, which only members use"),
             Self::Rejected(why) => why.fmt(f),
             Self::ResponseTimeout(limit) => write!(f, "no answer within {limit}"),
-            Self::Unconfirmed { why, defragments: true } => {
+            Self::Unconfirmed { why, change: Change::Defragmentation } => {
                 write!(f, "{why}; the server continues to defragment its database")
             }
-            Self::Unconfirmed { why, defragments: false } => {
+            Self::Unconfirmed { why, .. } => {
                 write!(f, "{why}; the request may still be applied")
             }
         }

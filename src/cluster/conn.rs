@@ -7,7 +7,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use http::uri::{Authority, Scheme};
-use http::{Request, Response, Uri};
+use http::{Request, Response, StatusCode, Uri};
 use hyper::body::Incoming;
 use hyper::client::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
@@ -17,12 +17,34 @@ use tokio::sync::watch;
 use super::ahead::ReadAhead;
 use super::cause::Cause;
 use super::endpoint::Endpoint;
-use super::grpc::Body;
+use super::grpc::{Body, Code, Status};
 use super::tls::{self, TlsCause, TlsFiles};
 
-/// Window size of streams and connections in bytes. Smaller windows stall on long round trips, larger ones are no
-/// faster (measured with delays of 10 and 50 ms). No memory is reserved.
-const WINDOW: u32 = 32 << 20;
+/// Window size of a stream in bytes, which bounds what it has received and not yet returned. Smaller windows stall on
+/// long round trips. A comparison leaves two ranges half read; all other responses are read as they arrive.
+const STREAM_WINDOW: u32 = 16 << 20;
+
+/// Window size of a connection in bytes: the maximum, so that half-read streams never block the others.
+const CONNECTION_WINDOW: u32 = i32::MAX.unsigned_abs();
+
+/// Length of the header of an HTTP/2 frame in bytes.
+const FRAME_HEADER_BYTES: usize = 9;
+
+/// Number of bytes that are kept to recognize another protocol.
+const FIRST_BYTES: usize = 16;
+
+/// The first byte of a TLS record with an alert.
+pub const TLS_ALERT: u8 = 0x15;
+
+/// Why a request has no response.
+pub enum SendError {
+    /// The request was not sent.
+    Unsent(Cause),
+    /// The connection ended after the request was sent.
+    Lost(Cause),
+    /// The server reset the stream.
+    Reset(Status),
+}
 
 /// HTTP/2 keepalive settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,7 +77,7 @@ impl TlsSession {
 /// What the reading half of the connection has observed.
 #[derive(Default)]
 struct ReadState {
-    /// The first bytes received, at most 16.
+    /// The first bytes received, at most [`FIRST_BYTES`].
     first: Vec<u8>,
     /// The TLS error that ended the connection.
     tls: Option<rustls::Error>,
@@ -93,8 +115,8 @@ impl Conn {
         let mut builder = http2::Builder::new(TokioExecutor::new());
         builder
             .timer(TokioTimer::new())
-            .initial_stream_window_size(WINDOW)
-            .initial_connection_window_size(WINDOW);
+            .initial_stream_window_size(STREAM_WINDOW)
+            .initial_connection_window_size(CONNECTION_WINDOW);
         if !alive.interval.is_zero() {
             let timeout =
                 if alive.timeout.is_zero() { KeepAlive::DEFAULT_TIMEOUT } else { alive.timeout };
@@ -131,7 +153,7 @@ impl Conn {
         })
     }
 
-    /// Waits until the first byte is received or the connection ends.
+    /// Waits until the first frame is received or the connection ends.
     pub async fn wait_for_server(&self) -> Result<(), Cause> {
         let mut received = self.received.clone();
         let received = received.wait_for(|received| *received).await.is_ok();
@@ -144,11 +166,8 @@ impl Conn {
         !self.send.is_closed()
     }
 
-    /// Sends a request. With `Err((Some(request), _))`, the request was not sent and can be retried.
-    pub async fn send(
-        &self,
-        mut request: Request<Body>,
-    ) -> Result<Response<Incoming>, (Option<Request<Body>>, Cause)> {
+    /// Sends a request.
+    pub async fn send(&self, mut request: Request<Body>) -> Result<Response<Incoming>, SendError> {
         let mut parts = std::mem::take(request.uri_mut()).into_parts();
         parts.scheme = Some(self.scheme.clone());
         parts.authority = Some(self.authority.clone());
@@ -157,16 +176,17 @@ impl Conn {
         }
         let mut send = self.send.clone();
         if let Err(err) = send.ready().await {
-            return Err((Some(request), self.cause(&error_chain(&err))));
+            return Err(SendError::Unsent(self.cause(&error_chain(&err))));
         }
-        match send.try_send_request(request).await {
-            Ok(response) => Ok(response),
-            Err(mut err) => {
-                let request = err.take_message();
-                let why = error_chain(&err.into_error());
-                Err((request, self.cause(&why)))
+        send.try_send_request(request).await.map_err(|mut err| {
+            let is_unsent = err.take_message().is_some();
+            let err = err.into_error();
+            match Status::from_stream_error(&err) {
+                _ if is_unsent => SendError::Unsent(self.cause(&error_chain(&err))),
+                Some(status) => SendError::Reset(status),
+                None => SendError::Lost(self.cause(&error_chain(&err))),
             }
-        }
+        })
     }
 
     /// Returns the recorded cause of the connection's failure, or else one with the message `why`.
@@ -188,27 +208,36 @@ impl Conn {
         Cause::ConnectionLost(notes.end.clone().unwrap_or_else(|| why.to_owned()))
     }
 
-    /// Returns whether any data has been received.
+    /// Returns whether the first frame of the server has been received.
     #[must_use]
-    pub fn has_received(&self) -> bool {
-        *self.received.borrow()
+    pub fn is_established(&self) -> bool {
+        *self.received.borrow() && self.certain_cause().is_none()
     }
 
     /// Returns the cause that follows from the first bytes or from a TLS alert.
     fn certain_cause(&self) -> Option<Cause> {
-        const TLS_ALERT: u8 = 0x15;
         let notes = lock(&self.state);
         if let (Some(err), Some(tls)) = (&notes.tls, &self.tls) {
             return Some(tls.cause(TlsCause::from_rustls(err, &tls.info)));
         }
         match notes.first.as_slice() {
             [TLS_ALERT, ..] => Some(Cause::TlsRequired),
-            first if first.starts_with(b"HTTP/") => {
-                let words = String::from_utf8_lossy(first);
-                Some(Cause::NotHttp2(format!("it responds with {:?}", words.lines().next()?)))
-            }
+            first if first.starts_with(b"HTTP/") => Some(http1_cause(first)),
             _ => None,
         }
+    }
+}
+
+/// Returns the cause for the beginning of an HTTP/1 response. A TCP load balancer sends one while it has no backend.
+fn http1_cause(first: &[u8]) -> Cause {
+    let text = String::from_utf8_lossy(first);
+    let line = text.lines().next().unwrap_or_default();
+    match first.get("HTTP/1.1 ".len().."HTTP/1.1 503".len()).map(StatusCode::from_bytes) {
+        Some(Ok(status)) if Code::from_http(status) == Code::UNAVAILABLE => {
+            Cause::HttpStatus(status)
+        }
+        Some(_) => Cause::NotHttp2(format!("it responds with {line:?}")),
+        None => Cause::ConnectionLost(format!("after {line:?}")),
     }
 }
 
@@ -262,8 +291,9 @@ impl<S: AsyncRead + Unpin> AsyncRead for ObservedStream<S> {
         match &polled {
             Poll::Ready(Ok(())) if !*self.received.borrow() => {
                 let received = buf.filled().get(before..).unwrap_or_default();
-                if !received.is_empty() {
-                    lock(&self.state).first.extend(received.iter().take(16));
+                let first = &mut lock(&self.state).first;
+                first.extend(received.iter().take(FIRST_BYTES - first.len()));
+                if first.len() >= FRAME_HEADER_BYTES || first.first() == Some(&TLS_ALERT) {
                     self.received.send_replace(true);
                 }
             }

@@ -15,9 +15,11 @@ use tokio_rustls::rustls::ClientConfig;
 
 use super::cause::{Cause, Causes};
 use super::conn::{Conn, TlsSession};
+use super::contact::FirstContact;
 use super::endpoint::{Address, Endpoint};
 use super::proxy::Proxy;
 use super::resolver::resolve;
+use super::scheme;
 use super::target::Target;
 use super::tls::{self, Tls, TlsCause};
 
@@ -27,14 +29,15 @@ const STAGGER: Duration = Duration::from_millis(10);
 
 /// Limits of the backoff between attempts at an endpoint that may become available.
 const INITIAL_BACKOFF: Duration = Duration::from_millis(100);
-const MAX_BACKOFF: Duration = Duration::from_secs(1);
+const MAX_BACKOFF: Duration = Duration::from_millis(500);
 
 /// Connects to the endpoint that responds first, beginning with index `first`, until `deadline`.
 ///
 /// With a single address and `early`, returns before the server has responded, so that the request follows the HTTP/2
-/// preface immediately and its response takes one round trip. The caller then waits for the first byte.
+/// preface immediately and its response takes one round trip. The caller then waits for the first frame.
 pub async fn connect_any(
     target: &Arc<Target>,
+    contact: &Arc<FirstContact>,
     first: usize,
     deadline: Option<Instant>,
     early: bool,
@@ -44,7 +47,14 @@ pub async fn connect_any(
     let alone = count == 1 && early;
     let won = race(count, |position, failed| {
         let (target, index) = (Arc::clone(target), order[position]);
-        async move { connect_with_retries(&target, index, alone, deadline, &failed).await }
+        let contact = Arc::clone(contact);
+        async move {
+            let on_failure = |cause: &Cause| {
+                contact.record_failure(&target.endpoints[index].to_string(), cause);
+                failed.notify_one();
+            };
+            connect_with_retries(&target, index, alone, deadline, on_failure).await
+        }
     })
     .await;
     won.map_err(|mut causes| {
@@ -63,17 +73,18 @@ async fn connect_with_retries(
     index: usize,
     alone: bool,
     deadline: Option<Instant>,
-    failed: &Notify,
+    on_failure: impl Fn(&Cause),
 ) -> Result<Conn, Cause> {
     let mut pause = INITIAL_BACKOFF;
     let mut earlier = None;
     loop {
         let cause = match connect_once(target, index, alone, deadline).await {
             Ok(conn) => return Ok(conn),
-            Err(cause) => cause.or_earlier(earlier.take()),
+            Err(cause) => scheme::verify(cause, &target.endpoints[index], deadline).await,
         };
+        let cause = cause.or_earlier(earlier.take());
         target.log_debug(format_args!("{}: {cause}", target.endpoints[index]));
-        failed.notify_one();
+        on_failure(&cause);
         // However long the backoff is, the last attempt takes place shortly before the deadline.
         let last = deadline.and_then(|deadline| deadline.checked_sub(INITIAL_BACKOFF));
         let now = Instant::now();
@@ -89,7 +100,7 @@ async fn connect_with_retries(
     }
 }
 
-/// Makes one attempt to connect to an endpoint.
+/// Makes one attempt to connect to an endpoint, within the dial timeout.
 async fn connect_once(
     target: &Arc<Target>,
     index: usize,
@@ -97,22 +108,27 @@ async fn connect_once(
     deadline: Option<Instant>,
 ) -> Result<Conn, Cause> {
     let endpoint = &target.endpoints[index];
+    let attempt_deadline = || target.timeouts.attempt_deadline(deadline);
     match &endpoint.address {
         Address::Invalid(why) => Err(Cause::Address(why.clone())),
         Address::Unix(path) => {
             let stream =
                 UnixStream::connect(path).await.map_err(|err| Cause::from_connect_error(&err))?;
-            open_http2(stream, target, index, alone, deadline).await
+            open_http2(stream, target, index, alone, attempt_deadline()).await
         }
         Address::Tcp { host, port } => {
             if let Some(proxy) = Proxy::for_host(host, *port) {
+                let deadline = attempt_deadline();
                 let tunnel =
                     with_deadline(deadline, Cause::ConnectTimeout, proxy.tunnel(host, *port))
                         .await?;
                 return open_http2(tunnel, target, index, alone, deadline).await;
             }
-            let addresses =
-                with_deadline(deadline, Cause::ConnectTimeout, resolve(host, *port)).await?;
+            // The resolver has timeouts of its own, and would never get past a dead name server if it were restarted.
+            let late =
+                Cause::NameServer { host: host.clone(), why: "no response in time".to_owned() };
+            let addresses = with_deadline(deadline, late, resolve(host, *port)).await?;
+            let deadline = attempt_deadline();
             let alone = alone && addresses.len() == 1;
             let won = race(addresses.len(), |position, _| {
                 let (target, address) = (Arc::clone(target), addresses[position]);
@@ -140,7 +156,7 @@ async fn connect_once(
 /// Returns how far an attempt got before it failed.
 fn stage(cause: &Cause) -> u8 {
     match cause {
-        Cause::Tls(..) | Cause::TlsRequired | Cause::NotHttp2(_) => 3,
+        Cause::Tls(..) | Cause::TlsRequired | Cause::NotHttp2(_) | Cause::HttpStatus(_) => 3,
         Cause::NoResponse | Cause::ClosedEarly | Cause::ConnectionLost(_) => 2,
         Cause::Refused => 1,
         _ => 0,

@@ -9,11 +9,13 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes};
-use http::HeaderMap;
+use h2::Reason;
+use http::{HeaderMap, StatusCode};
 use http_body::Frame;
 use tokio::sync::mpsc::UnboundedReceiver;
 use zeroize::Zeroizing;
 
+use crate::go::quote::quote;
 use crate::hex;
 
 /// A status code. Formatted with the names of grpc-go.
@@ -33,6 +35,19 @@ impl Code {
     pub const INTERNAL: Self = Self(13);
     pub const UNAVAILABLE: Self = Self(14);
     pub const UNAUTHENTICATED: Self = Self(16);
+
+    /// Converts an HTTP status (`http-grpc-status-mapping.md`).
+    #[must_use]
+    pub fn from_http(status: StatusCode) -> Self {
+        match status.as_u16() {
+            400 => Self::INTERNAL,
+            401 => Self::UNAUTHENTICATED,
+            403 => Self::PERMISSION_DENIED,
+            404 => Self::UNIMPLEMENTED,
+            429 | 502..=504 => Self::UNAVAILABLE,
+            _ => Self::UNKNOWN,
+        }
+    }
 }
 
 impl fmt::Display for Code {
@@ -70,12 +85,75 @@ pub struct Status {
     pub code: Code,
     /// The decoded message, which may come from any server.
     pub message: String,
+    /// What the status was derived from.
+    pub origin: Origin,
+}
+
+/// What a status was derived from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Origin {
+    /// A gRPC response.
+    Grpc,
+    /// Another HTTP response, such as the error page of a load balancer.
+    Http(StatusCode),
+    /// A stream that was reset.
+    Reset,
+    /// A stream that the server guarantees not to have processed (RFC 9113, section 8.7).
+    Unprocessed,
 }
 
 impl Status {
     /// Creates a status.
     pub fn new(code: Code, message: impl Into<String>) -> Self {
-        Self { code, message: message.into() }
+        Self { code, message: message.into(), origin: Origin::Grpc }
+    }
+
+    /// Converts a response that is not gRPC, with the message of grpc-go. `body` is the beginning of its body.
+    #[must_use]
+    pub fn from_http(head: &http::response::Parts, body: Option<&[u8]>) -> Self {
+        let (number, name) = (head.status.as_u16(), head.status.canonical_reason().unwrap_or(""));
+        let content = match head.headers.get(http::header::CONTENT_TYPE) {
+            Some(kind) => {
+                format!("transport: received unexpected content-type {}", quote(kind.as_bytes()))
+            }
+            None => "malformed header: missing HTTP content-type".to_owned(),
+        };
+        let data = body.map(|body| format!("\ndata: {}", quote(body))).unwrap_or_default();
+        let message = format!(
+            "unexpected HTTP status code received from server: {number} ({name}); {content}{data}"
+        );
+        Self { code: Code::from_http(head.status), message, origin: Origin::Http(head.status) }
+    }
+
+    /// Converts the error of a stream that the server reset, or excluded by `GOAWAY`. Returns `None` for other errors.
+    #[must_use]
+    pub fn from_stream_error(err: &hyper::Error) -> Option<Self> {
+        let err = std::error::Error::source(err)?.downcast_ref::<h2::Error>()?;
+        let reason = err.reason().filter(|_| err.is_remote())?;
+        // Only streams above the last ID of the frame get this error.
+        if err.is_go_away() {
+            let message = "the connection is draining".to_owned();
+            return Some(Self { code: Code::UNAVAILABLE, message, origin: Origin::Unprocessed });
+        }
+        let number = u32::from(reason);
+        let is_known = number <= Reason::HTTP_1_1_REQUIRED.into();
+        let (code, origin) = match reason {
+            Reason::REFUSED_STREAM => (Code::UNAVAILABLE, Origin::Unprocessed),
+            Reason::CANCEL => (Code::CANCELED, Origin::Reset),
+            Reason::FLOW_CONTROL_ERROR | Reason::ENHANCE_YOUR_CALM => {
+                (Code::RESOURCE_EXHAUSTED, Origin::Reset)
+            }
+            Reason::INADEQUATE_SECURITY => (Code::PERMISSION_DENIED, Origin::Reset),
+            _ if is_known => (Code::INTERNAL, Origin::Reset),
+            _ => (Code::UNKNOWN, Origin::Reset),
+        };
+        let name = if is_known {
+            format!("{reason:?}")
+        } else {
+            format!("unknown error code {number:#x}")
+        };
+        let message = format!("stream terminated by RST_STREAM with error code: {name}");
+        Some(Self { code, message, origin })
     }
 
     /// Reads the status from trailers, or from the headers of a response without a body. Returns `None` if there is
@@ -149,6 +227,14 @@ pub fn message_length(prefix: [u8; PREFIX_BYTES]) -> Result<usize, Status> {
 pub fn too_large(length: usize, limit: usize) -> Status {
     let words = format!("grpc: received message larger than max ({length} vs. {limit})");
     Status::new(Code::RESOURCE_EXHAUSTED, words)
+}
+
+/// Returns the error for a unary call that succeeded without a message, with the message of grpc-go.
+#[must_use]
+pub fn no_message() -> Status {
+    let message =
+        "cardinality violation: received no response message from non-server-streaming RPC";
+    Status::new(Code::INTERNAL, message)
 }
 
 /// Returns the value of a `grpc-timeout` header: at most eight digits and a unit.

@@ -89,10 +89,13 @@ impl Partition {
         &mut self,
         cluster: &Cluster,
         level: Level<'_>,
-        method: PeekMethod,
+        mut method: PeekMethod,
     ) -> Result<()> {
         while !self.done {
-            self.step(cluster, level, method).await?;
+            // After a lost connection, another member may respond.
+            if !self.step(cluster, level, method).await? {
+                method = PeekMethod::Range;
+            }
         }
         Ok(())
     }

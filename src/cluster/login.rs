@@ -1,6 +1,10 @@
 //! Authentication with user name and password: before the first request, and again when the token is invalid.
 
-use tokio::time::{Instant, timeout};
+use std::pin::pin;
+
+use bytes::Bytes;
+use http::HeaderValue;
+use tokio::time::{Instant, sleep};
 use zeroize::Zeroize as _;
 
 use super::cause::Rejection;
@@ -8,7 +12,7 @@ use super::channel::{CallError, RpcRequest};
 use super::rpc::Method;
 use super::target::Login;
 use super::token::Generation;
-use super::{Cluster, GRACE, causes, grpc, header, timeout_error, undecodable};
+use super::{Cluster, RETRY_WAIT, causes, grpc, header, timeout_error, undecodable, with_grace};
 use crate::error::{Exit, Result};
 use crate::proto::{AuthenticateRequest, AuthenticateResponse};
 use crate::secret::Secret;
@@ -61,36 +65,7 @@ impl Cluster {
             AuthenticateRequest { name: user.to_owned(), password: password.reveal().to_owned() };
         let message = grpc::frame(&request);
         request.password.zeroize();
-        let limit = self.channel.target.timeouts;
-        let limit = limit.dial.unwrap_or(limit.command);
-        let request = RpcRequest {
-            path: Method::AUTHENTICATE.path,
-            message,
-            timeout: Some(limit),
-            anonymous: true,
-            needs_leader: false,
-        };
-        let deadline = Instant::now() + limit;
-        let work = async {
-            let mut incoming = self.channel.open(&request, Some(deadline)).await?;
-            let limit = Method::AUTHENTICATE.max_response_bytes(self.channel.target.limits);
-            let bytes = incoming.message(limit).await?;
-            let bytes =
-                bytes.ok_or_else(|| incoming.protocol_error("a response without a message"))?;
-            let answer = <AuthenticateResponse as prost::Message>::decode(bytes.clone())
-                .map_err(|err| incoming.status_error(undecodable(&err.to_string())))?;
-            let _ = bytes.try_into_mut().map(|mut bytes| bytes.zeroize());
-            header(&Secret::new(answer.token)).map_err(|err| incoming.protocol_error(err.message()))
-        };
-        let outcome = match timeout(limit + GRACE, work).await {
-            // The deadline expired on the server first.
-            Ok(Err(CallError::ConnectionLost(..))) if Instant::now() >= deadline => {
-                Err(timeout_error(&self.channel.target, limit, "--dial-timeout"))
-            }
-            Ok(outcome) => outcome,
-            Err(_) => Err(timeout_error(&self.channel.target, limit, "--dial-timeout")),
-        };
-        let token = match outcome {
+        let token = match self.send_login(message).await {
             Ok(token) => Some(token),
             Err(CallError::Status(name, status))
                 if status.etcd_error() == Some("authentication is not enabled") =>
@@ -104,6 +79,62 @@ impl Cluster {
             Err(failure) => return Err(failure),
         };
         Ok(tokens.set(token))
+    }
+
+    /// Sends the login, and again while something between client and server is unavailable.
+    async fn send_login(&self, message: Bytes) -> Result<HeaderValue, CallError> {
+        let target = &self.channel.target;
+        let contact = self.channel.contact.timeout.unwrap_or(target.timeouts.command);
+        // The official client allows the dial timeout for the login, whatever the command timeout is.
+        let (limit, flag) = match (target.timeouts.dial, self.timeout.min(contact)) {
+            (Some(dial), call) if dial > call => (dial, "--dial-timeout"),
+            (_, call) => (call, "--command-timeout"),
+        };
+        let deadline = Instant::now() + limit;
+        let left = || deadline.saturating_duration_since(Instant::now());
+        let mut pause = RETRY_WAIT;
+        loop {
+            let request = RpcRequest {
+                path: Method::AUTHENTICATE.path,
+                message: message.clone(),
+                timeout: Some(left()),
+                anonymous: true,
+                needs_leader: false,
+            };
+            let failure = match with_grace(left(), pin!(self.try_login(&request, deadline))).await {
+                Some(Ok(token)) => return Ok(token),
+                Some(Err(failure)) if !(failure.is_abort() && left().is_zero()) => failure,
+                _ => return Err(timeout_error(target, limit, flag)),
+            };
+            let may_pass = match &failure {
+                CallError::Connect(_) => false,
+                CallError::ConnectionLost(..) => true,
+                CallError::Status(_, status) => {
+                    status.is_unavailable() && status.etcd_error().is_none()
+                }
+            };
+            if !may_pass || left() <= 2 * pause {
+                return Err(failure);
+            }
+            self.channel.switch_endpoint();
+            sleep(pause).await;
+            pause = (2 * pause).min(8 * RETRY_WAIT);
+        }
+    }
+
+    async fn try_login(
+        &self,
+        request: &RpcRequest,
+        deadline: Instant,
+    ) -> Result<HeaderValue, CallError> {
+        let mut incoming = self.channel.open(request, Some(deadline)).await?;
+        let limit = Method::AUTHENTICATE.max_response_bytes(self.channel.target.limits);
+        let bytes = incoming.message(limit).await?;
+        let bytes = bytes.ok_or_else(|| incoming.status_error(grpc::no_message()))?;
+        let answer = <AuthenticateResponse as prost::Message>::decode(bytes.clone())
+            .map_err(|err| incoming.status_error(undecodable(&err.to_string())))?;
+        let _ = bytes.try_into_mut().map(|mut bytes| bytes.zeroize());
+        header(&Secret::new(answer.token)).map_err(|err| incoming.protocol_error(err.message()))
     }
 
     /// Returns the generation of a valid token for a request that is about to be sent. If the login fails because no

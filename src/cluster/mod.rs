@@ -23,22 +23,28 @@ pub mod tls;
 pub(crate) mod watch;
 
 mod ahead;
+mod change;
 mod channel;
 mod conn;
+mod contact;
 mod diagnosis;
 mod dial;
 mod etcd_error;
 mod login;
 mod proxy;
+pub(crate) mod queue;
 pub(crate) mod renew;
 mod replay;
+mod response;
 mod resume;
 mod retry;
 mod rpc;
+mod scheme;
 pub(crate) mod session;
 mod stream;
 mod token;
 
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -49,7 +55,8 @@ use zeroize::Zeroizing;
 use self::cause::{Cause, Causes};
 use self::channel::{CallError, Channel, RpcRequest};
 pub use self::conn::KeepAlive;
-use self::diagnosis::{FailedRequest, mark_unconfirmed};
+pub use self::contact::FirstContact;
+use self::diagnosis::{FailedRequest, is_ambiguous, mark_unconfirmed, with_unknown_result};
 use self::grpc::{Code, Status};
 use self::retry::{Action, Policy};
 use self::rpc::Method;
@@ -83,16 +90,25 @@ impl Cluster {
     /// # Errors
     /// The token contains characters that are invalid in a header.
     pub fn new(target: Target) -> Result<Self> {
-        let token = match &target.login {
-            Login::Token(token) => Some(header(token)?),
-            _ => None,
-        };
-        let timeout = target.timeouts.command;
-        let link = Channel::new(target);
-        if token.is_some() {
-            link.tokens.set(token);
+        Self::with_channel(Channel::new(target))
+    }
+
+    /// Creates a client with settings for the first contact.
+    pub fn with_contact(target: Target, contact: FirstContact) -> Result<Self> {
+        Self::with_channel(Channel::with_contact(target, contact))
+    }
+
+    fn with_channel(channel: Channel) -> Result<Self> {
+        if let Login::Token(token) = &channel.target.login {
+            channel.tokens.set(Some(header(token)?));
         }
-        Ok(Self { channel: Arc::new(link), timeout })
+        Ok(Self { timeout: channel.target.timeouts.command, channel: Arc::new(channel) })
+    }
+
+    /// Returns whether there is an established connection to a server.
+    #[must_use]
+    pub fn is_connected(&self) -> bool {
+        self.channel.is_connected()
     }
 
     /// Returns the same client with another timeout for calls.
@@ -145,7 +161,7 @@ impl Cluster {
                         incoming.protocol_error("a second message in the response to a unary call")
                     );
                 }
-                bytes.ok_or_else(|| incoming.protocol_error("a response without a message"))
+                bytes.ok_or_else(|| incoming.status_error(grpc::no_message()))
             };
             match attempts.wait(work).await? {
                 Ok(bytes) => return Ok(bytes),
@@ -196,6 +212,8 @@ struct Attempts<'a> {
     /// The token of the current request.
     token: Generation,
     last: Option<Causes>,
+    /// Whether an attempt that was repeated may have been applied.
+    may_be_applied: bool,
     /// The current request, for error messages.
     last_request: Option<FailedRequest>,
 }
@@ -211,6 +229,7 @@ impl<'a> Attempts<'a> {
             unreached: 0,
             token: Generation::default(),
             last: None,
+            may_be_applied: false,
             last_request: None,
         }
     }
@@ -238,7 +257,7 @@ impl<'a> Attempts<'a> {
     ) -> Result<Result<T, CallError>> {
         let cluster = self.cluster;
         if cluster.has_password() && !cluster.channel.tokens.was_issued() {
-            // The dial timeout applies, and errors are reported as connection errors.
+            // It has its own timeout, and errors are reported as connection errors.
             cluster.login().await?;
         }
         let begun = Instant::now();
@@ -247,15 +266,17 @@ impl<'a> Attempts<'a> {
             *token = cluster.token().await?;
             work.await
         };
-        let outcome = timeout(self.left.saturating_add(GRACE), work).await;
+        let outcome = with_grace(self.left, pin!(work)).await;
         self.left = self.left.saturating_sub(begun.elapsed());
         match outcome {
             // The deadline expired on the server first, which closed the stream.
-            Ok(Err(CallError::ConnectionLost(..))) if self.left.is_zero() => {}
-            Ok(outcome) => return Ok(outcome),
-            Err(_) => {}
+            Some(Err(failure)) if failure.is_abort() && self.left.is_zero() => {}
+            Some(outcome) => return Ok(outcome),
+            None => {}
         }
-        let causes = match self.last.take() {
+        // The error of an earlier attempt must not hide that this one may be applied.
+        let writes = self.last_request.as_ref().and_then(FailedRequest::change).is_some();
+        let causes = match self.last.take().filter(|_| !writes) {
             Some(causes) => causes,
             None => {
                 match timeout_error(&self.cluster.channel.target, self.timeout, "--command-timeout")
@@ -270,7 +291,12 @@ impl<'a> Attempts<'a> {
 
     /// Converts a failed call to an error that refers to the current request.
     async fn explained(&self, failure: CallError) -> Error {
-        self.cluster.error_for(failure, self.last_request.as_ref()).await
+        self.after_attempts(self.cluster.error_for(failure, self.last_request.as_ref()).await)
+    }
+
+    /// Adds to an error that an earlier attempt may have been applied, which may even be its cause.
+    fn after_attempts(&self, error: Error) -> Error {
+        with_unknown_result(error, self.last_request.as_ref().filter(|_| self.may_be_applied))
     }
 
     /// Waits until the request can be retried.
@@ -281,7 +307,7 @@ impl<'a> Attempts<'a> {
         let link = &self.cluster.channel;
         let repeatable = self.method.policy != Policy::NonRepeatable;
         let action = match &failure {
-            // The request was not sent. The dial timeout applies only until a server was reached.
+            // The request was not sent. Once a server was reached, any outage is waited for.
             CallError::Connect(_) if link.was_reached() => Action::Retry,
             CallError::ConnectionLost(..) if repeatable => Action::Retry,
             CallError::Connect(_) | CallError::ConnectionLost(..) => Action::Fail,
@@ -305,6 +331,12 @@ impl<'a> Attempts<'a> {
             };
             return Err(self.explained(failure).await);
         }
+        self.may_be_applied |= self.method != Method::READ_TXN
+            && match &failure {
+                CallError::Connect(_) => false,
+                CallError::ConnectionLost(..) => true,
+                CallError::Status(_, status) => is_ambiguous(status),
+            };
         if action == Action::RenewToken {
             link.tokens.expire(self.token);
             if self.failures == 1 {
@@ -316,7 +348,7 @@ impl<'a> Attempts<'a> {
             None => causes(failure),
         };
         if self.left.is_zero() {
-            return Err(self.cluster.deadline_error(causes).await);
+            return Err(self.after_attempts(self.cluster.deadline_error(causes).await));
         }
         for (name, cause) in &causes.0 {
             link.target.log_debug(format_args!("{name}: {cause}; retrying"));
@@ -329,6 +361,14 @@ impl<'a> Attempts<'a> {
         sleep(pause.min(self.left)).await;
         self.left = self.left.saturating_sub(pause);
         Ok(())
+    }
+}
+
+/// Waits for `work` until the limit, and then for [`GRACE`], which begins only when this process gets to run.
+async fn with_grace<F: Future>(limit: Duration, mut work: Pin<&mut F>) -> Option<F::Output> {
+    match timeout(limit, &mut work).await {
+        Ok(output) => Some(output),
+        Err(_) => timeout(GRACE, work).await.ok(),
     }
 }
 
@@ -353,9 +393,7 @@ fn causes(failure: CallError) -> Causes {
     match failure {
         CallError::Connect(causes) => causes,
         CallError::ConnectionLost(name, cause) => Causes(vec![(name, cause)]),
-        CallError::Status(name, status) => {
-            Causes(vec![(name, Cause::ServerMessage(status.message))])
-        }
+        CallError::Status(name, status) => Causes(vec![(name, status.into())]),
     }
 }
 

@@ -1,11 +1,10 @@
-//! Reads the first keys of a range quickly, for shell completion.
+//! Reads the first keys of a range quickly, for listings and shell completion.
 
 use super::channel::CallError;
 use super::decode::range::{RangeDecoder, ResponseType};
-use super::grpc::Code;
 use super::rpc::Method;
 use super::{Attempts, Cluster};
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::proto::RangeRequest;
 use crate::reply::Pair;
 
@@ -35,8 +34,7 @@ pub struct Peek {
 }
 
 impl Cluster {
-    /// Reads the first keys from `key` to `end` with a serializable read. Returns `None` if the server does not support
-    /// streams.
+    /// Reads the first keys from `key` to `end`. Returns `None` if the server refuses a stream.
     pub async fn peek(
         &self,
         (key, end): (Vec<u8>, Vec<u8>),
@@ -60,33 +58,36 @@ impl Cluster {
             keys_only: true,
             ..RangeRequest::default()
         };
-        let mut attempts = Attempts::new(self, method, self.timeout()?);
-        let request = attempts.request(method.path, self.framed(&request)?, true);
-        let deadline = attempts.deadline();
-        let mut incoming = match attempts.wait(self.channel.open(&request, deadline)).await? {
-            Ok(incoming) => incoming,
-            Err(failure) => return without_streams(&attempts, failure).await,
-        };
-        let mut decoder = RangeDecoder::new(shape, self.channel.target.limits.receive);
-        let mut pairs: Vec<Pair> = Vec::new();
-        while pairs.len() <= limit {
-            match attempts.wait(incoming.data()).await? {
-                Ok(Some(data)) => decoder
-                    .feed(&data, &mut pairs)
-                    .map_err(|status| Error::failure(status.official_text()))?,
-                Ok(None) => break,
-                Err(failure) => return without_streams(&attempts, failure).await,
+        let message = self.framed(&request)?;
+        let mut attempts = Attempts::new(self, Method::RANGE, self.timeout()?);
+        loop {
+            let request = attempts.request(method.path, message.clone(), true);
+            let deadline = attempts.deadline();
+            let work = async {
+                let mut incoming = self.channel.open(&request, deadline).await?;
+                let mut decoder = RangeDecoder::new(shape, self.channel.target.limits.receive);
+                let mut pairs = Vec::new();
+                while pairs.len() <= limit
+                    && let Some(data) = incoming.data().await?
+                {
+                    decoder
+                        .feed(&data, &mut pairs)
+                        .map_err(|status| incoming.status_error(status))?;
+                }
+                let more = decoder.tail.more || pairs.len() > limit;
+                pairs.truncate(limit);
+                Ok(Peek { pairs, more })
+            };
+            match attempts.wait(work).await? {
+                Ok(peek) => return Ok(Some(peek)),
+                // Old servers, learners and proxies each refuse streams with another error.
+                Err(CallError::Status(_, status))
+                    if method == Method::RANGE_STREAM && !status.is_deadline() =>
+                {
+                    return Ok(None);
+                }
+                Err(failure) => attempts.retry(failure).await?,
             }
         }
-        let more = decoder.tail.more || pairs.len() > limit;
-        pairs.truncate(limit);
-        Ok(Some(Peek { pairs, more }))
-    }
-}
-
-async fn without_streams(attempts: &Attempts<'_>, failure: CallError) -> Result<Option<Peek>> {
-    match failure {
-        CallError::Status(_, status) if status.code == Code::UNIMPLEMENTED => Ok(None),
-        failure => Err(attempts.explained(failure).await),
     }
 }

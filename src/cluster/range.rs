@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 use super::channel::{CallError, Incoming};
 use super::decode::range::{RangeDecoder, ResponseType};
-use super::grpc::Code;
+use super::grpc;
 use super::rpc::Method;
 use super::{Attempts, Cluster};
 use crate::error::{Error, Result};
@@ -41,6 +41,12 @@ enum Plan {
     OnlyStream,
     /// The range is complete.
     Done,
+}
+
+impl Plan {
+    fn is_stream(self) -> bool {
+        matches!(self, Self::Stream | Self::OnlyStream)
+    }
 }
 
 /// The results of a range request, received in several parts.
@@ -218,6 +224,9 @@ impl Pages<'_> {
                     }
                     fed.map_err(|status| CallError::Status(incoming.endpoint().to_owned(), status))
                 }
+                Ok(None) if self.part.bytes == 0 && !self.plan.is_stream() => {
+                    Err(incoming.status_error(grpc::no_message()))
+                }
                 Ok(None) if decoder.is_between_messages() => return self.end_part(),
                 Ok(None) => Err(incoming.protocol_error("the response is truncated")),
                 Err(failure) => Err(failure),
@@ -226,7 +235,7 @@ impl Pages<'_> {
         self.check_order(pairs.get(had..).unwrap_or_default())?;
         if let Some(last) = pairs.last() {
             self.last_key = Some(last.key.clone());
-            if matches!(self.plan, Plan::Stream | Plan::OnlyStream) {
+            if self.plan.is_stream() {
                 // For streams, the timeout applies only to the time without any data.
                 self.attempts.reset_deadline();
             }
@@ -312,6 +321,9 @@ impl Pages<'_> {
                 self.plan = if more { Plan::Stream } else { Plan::Done };
             }
             Plan::Page => self.plan = if more { Plan::Page } else { Plan::Done },
+            Plan::Stream if self.before.pairs + self.part.pairs < self.tail.count => {
+                self.continue_in_pages();
+            }
             Plan::Stream => self.plan = Plan::Done,
             Plan::Whole | Plan::OnlyStream | Plan::Done => {
                 self.tail = decoder.tail;
@@ -324,6 +336,11 @@ impl Pages<'_> {
         Ok(())
     }
 
+    fn continue_in_pages(&mut self) {
+        self.plan = Plan::Page;
+        self.continue_after_last_key();
+    }
+
     fn continue_after_last_key(&mut self) {
         if let Some(last) = &self.last_key {
             self.request.key = [last, &b"\0"[..]].concat();
@@ -334,11 +351,9 @@ impl Pages<'_> {
     /// after the last key.
     async fn recover(&mut self, failure: CallError) -> Result<()> {
         self.open = None;
-        if let CallError::Status(_, status) = &failure
-            && self.plan == Plan::Stream
-            && status.code == Code::UNIMPLEMENTED
-        {
-            self.plan = Plan::Page;
+        // Old servers, learners and proxies each refuse streams with another error. A real one recurs with a page.
+        if self.plan == Plan::Stream && matches!(failure, CallError::Status(..)) {
+            self.continue_in_pages();
             return Ok(());
         }
         self.attempts.retry(failure).await?;

@@ -1,14 +1,15 @@
-//! Keeps a lease alive: renews it after a third of its TTL, and reopens lost streams.
+//! Keeps a lease alive: renews it after a third of its TTL, reopens lost streams, and leaves a silent member.
 //!
 //! Source: etcd 3.7.1, `client/v3/lease.go` (`recvKeepAliveLoop`, `deadlineLoop`).
 
+use std::ops::ControlFlow::{self, Break, Continue};
 use std::time::Duration;
 
 use prost::Message as _;
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::channel::{CallError, Incoming};
-use super::grpc;
+use super::grpc::{self, Origin, Status};
 use super::retry::Policy;
 use super::rpc::Method;
 use super::stream::Stream;
@@ -25,13 +26,27 @@ const FIRST_TTL: Duration = Duration::from_secs(5);
 pub struct Renewals<'a> {
     id: i64,
     stream: Stream<'a>,
-    /// Whether a request has been sent and not answered.
-    request_sent: bool,
+    /// When the request was sent that has no response yet.
+    sent: Option<Instant>,
     /// When to send the next request.
     next_request: Instant,
-    /// When the lease expires without another renewal, if known.
+    /// Time without a response after which another endpoint is tried. `None` if there is only one.
+    response_timeout: Option<Duration>,
+    /// When the lease has expired without another renewal, if known.
     expiry: Option<Instant>,
     first_ttl: Duration,
+}
+
+/// A renewal of a lease.
+pub struct Renewal {
+    pub response: Answer<LeaseKeepAliveResponse>,
+    /// When the request was sent. The TTL began at some time between this and the response.
+    pub sent: Instant,
+}
+
+/// Converts a TTL in seconds, within the range of the clock.
+pub fn ttl_duration(seconds: i64) -> Duration {
+    Duration::from_secs(seconds.clamp(0, u32::MAX.into()).unsigned_abs())
 }
 
 impl Cluster {
@@ -42,7 +57,8 @@ impl Cluster {
         Renewals {
             id,
             stream: Stream::new(self, Method::LEASE_KEEP_ALIVE, Policy::KeepAlive, true),
-            request_sent: false,
+            sent: None,
+            response_timeout: (self.channel.target.endpoints.len() > 1).then_some(FIRST_TTL / 3),
             next_request: Instant::now(),
             expiry: None,
             first_ttl: dial.map_or(FIRST_TTL, |dial| dial + Duration::from_secs(1)),
@@ -55,8 +71,10 @@ impl Cluster {
         let mut attempts = Attempts::new(self, Method::LEASE_KEEP_ALIVE, self.timeout()?);
         loop {
             let request = attempts.request(Method::LEASE_KEEP_ALIVE.path, message.clone(), true);
+            let deadline = attempts.deadline();
             let work = async {
-                let (mut incoming, _outgoing) = self.channel.open_stream(&request).await?;
+                let (mut incoming, _outgoing) =
+                    self.channel.open_stream(&request, deadline).await?;
                 let bytes = incoming.message(self.channel.target.limits.receive).await?;
                 answer(&incoming, bytes)
             };
@@ -70,79 +88,87 @@ impl Cluster {
 }
 
 impl Renewals<'_> {
-    /// Sets the TTL of a lease that was just granted.
-    #[must_use]
-    pub fn granted(mut self, ttl: i64) -> Self {
-        self.set_expiry(u64::try_from(ttl).unwrap_or(0));
-        self
-    }
-
-    /// Returns the next renewal, or `None` if the lease has expired or may have. Cancel-safe.
+    /// Returns the next renewal, or `None` if the lease has expired, or was not renewed for its TTL. Cancel-safe.
     ///
     /// # Errors
     /// The first login failed, or no server was reached in time for the first renewal.
     pub async fn next(&mut self) -> Result<Option<Answer<LeaseKeepAliveResponse>>> {
         loop {
-            let outcome = match self.expiry {
-                Some(end) => match timeout_at(end, self.step()).await {
-                    Ok(outcome) => outcome,
-                    Err(_) => return Ok(None),
-                },
-                None => self.step().await,
+            let attempt = match self.expiry {
+                Some(end) => timeout_at(end, self.attempt()).await.unwrap_or(Ok(Break(None))),
+                None => self.attempt().await,
             };
-            match outcome {
-                Ok(renewed) => return Ok(self.renewed(renewed)),
-                Err(failure) => {
-                    self.request_sent = false;
-                    if let (None, CallError::Status(..)) = (self.expiry, &failure) {
-                        self.expiry = Instant::now().checked_add(self.first_ttl);
-                    }
-                    if self.stream.recover(failure).await?.is_some() {
-                        return Ok(None);
-                    }
-                }
+            if let Break(renewal) = attempt? {
+                return Ok(renewal.map(|renewal| renewal.response));
             }
         }
     }
 
-    /// Sends a request when it is due, and waits for the response.
-    async fn step(&mut self) -> Result<Answer<LeaseKeepAliveResponse>, CallError> {
+    /// Returns the next renewal however long that takes, or `None` if the server does not have the lease. A lease
+    /// outlasts its TTL while the cluster has no leader. Cancel-safe.
+    pub async fn next_confirmed(&mut self) -> Result<Option<Renewal>> {
+        loop {
+            if let Break(renewal) = self.attempt().await? {
+                return Ok(renewal);
+            }
+        }
+    }
+
+    /// Makes an attempt at a renewal. After a failure, prepares the next one.
+    async fn attempt(&mut self) -> Result<ControlFlow<Option<Renewal>>> {
+        let failure = match self.step().await {
+            Ok(Some(renewal)) => return Ok(Break(self.renewed(renewal))),
+            Ok(None) => {
+                self.stream.switch_endpoint();
+                // The link may only be slow.
+                self.response_timeout =
+                    self.response_timeout.map(|timeout| timeout.saturating_mul(2));
+                return Ok(Continue(()));
+            }
+            Err(failure) => failure,
+        };
+        if let (None, CallError::Status(_, Status { origin: Origin::Grpc, .. })) =
+            (self.expiry, &failure)
+        {
+            self.expiry = Instant::now().checked_add(self.first_ttl);
+        }
+        Ok(self.stream.recover(failure).await?.map_or(Continue(()), |_| Break(None)))
+    }
+
+    /// Sends a request when it is due, and waits for the response. Returns `None` if that takes too long.
+    async fn step(&mut self) -> Result<Option<Renewal>, CallError> {
         let message = grpc::frame(&LeaseKeepAliveRequest { id: self.id });
         if !self.stream.is_open() {
-            self.stream.open(message).await?;
-            self.request_sent = true;
-        } else if !self.request_sent {
+            self.sent = None;
+        } else if self.sent.is_none() {
             // Reads while waiting, so that a lost stream is reopened immediately.
-            let unasked = tokio::select! {
-                () = sleep_until(self.next_request) => None,
-                answer = self.stream.message() => Some(answer?),
-            };
-            if let Some(bytes) = unasked {
-                return decoded(self.stream.endpoint(), bytes);
+            while let Ok(unasked) = timeout_at(self.next_request, self.stream.message()).await {
+                unasked?;
             }
-            self.stream.send(message);
-            self.request_sent = true;
+            self.stream.send(message.clone());
         }
-        let bytes = self.stream.message().await?;
-        self.request_sent = false;
-        decoded(self.stream.endpoint(), bytes)
+        let sent = *self.sent.get_or_insert_with(Instant::now);
+        let limit = self.response_timeout.unwrap_or(Duration::MAX).saturating_sub(sent.elapsed());
+        let response = async {
+            if !self.stream.is_open() {
+                self.stream.open(message).await?;
+            }
+            self.stream.message().await
+        };
+        let Ok(bytes) = timeout(limit, response).await else { return Ok(None) };
+        self.sent = None;
+        Ok(Some(Renewal { response: decoded(self.stream.endpoint(), bytes?)?, sent }))
     }
 
-    fn renewed(
-        &mut self,
-        renewed: Answer<LeaseKeepAliveResponse>,
-    ) -> Option<Answer<LeaseKeepAliveResponse>> {
+    fn renewed(&mut self, renewal: Renewal) -> Option<Renewal> {
         self.stream.mark_accepted();
-        let ttl = u64::try_from(renewed.message.ttl).ok().filter(|&ttl| ttl > 0)?;
-        let third = Duration::from_secs(ttl) / 3;
-        self.next_request = Instant::now().checked_add(third).unwrap_or(self.next_request);
-        self.set_expiry(ttl);
-        Some(renewed)
-    }
-
-    fn set_expiry(&mut self, ttl: u64) {
-        // An expiry beyond the range of the clock is never reached.
-        self.expiry = Instant::now().checked_add(Duration::from_secs(ttl)).or(self.expiry);
+        let ttl = Some(ttl_duration(renewal.response.message.ttl)).filter(|ttl| !ttl.is_zero())?;
+        self.next_request = renewal.sent + ttl / 3;
+        self.expiry = Some(Instant::now() + ttl);
+        if let Some(timeout) = &mut self.response_timeout {
+            *timeout = (ttl / 3).max(2 * renewal.sent.elapsed());
+        }
+        Some(renewal)
     }
 }
 

@@ -3,7 +3,7 @@
 //! Source: etcd 3.7.1, `client/v3`: `retry_interceptor.go` (`shouldRefreshToken`, `isSafeRetry`), `retry.go`
 //! (`isSafeRetryImmutableRPC`, `isSafeRetryMutableRPC`), `client.go` (`isHaltErr`), `lease.go` (`recvKeepAliveLoop`).
 
-use super::grpc::{Code, Status};
+use super::grpc::{Code, Origin, Status};
 use super::target::Login;
 
 /// Maximum number of attempts at a unary call (`client/v3/options.go`, `defaultUnaryMaxRetries`).
@@ -36,6 +36,9 @@ pub enum Action {
 
 /// Returns what to do after an error of the server.
 pub fn action(status: &Status, policy: Policy, login: &Login, endpoints: usize) -> Action {
+    if status.origin == Origin::Unprocessed {
+        return Action::Retry;
+    }
     match (status.etcd_error(), login) {
         // A token given by the user cannot be renewed.
         (

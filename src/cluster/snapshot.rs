@@ -31,7 +31,6 @@ const CHECKSUM_BYTES: u64 = 32;
 impl Cluster {
     /// Requests a snapshot of the member that responds. `limit` is the timeout for the whole stream.
     pub async fn snapshot(&self, limit: Option<Duration>) -> Result<SnapshotStream<'_>> {
-        let timeouts = self.channel.target.timeouts;
         if limit.is_some_and(|limit| limit.is_zero()) {
             self.timeout()?;
             let why = "--command-timeout is 0";
@@ -39,16 +38,13 @@ impl Cluster {
         }
         let message = self.framed(&SnapshotRequest {})?;
         let mut attempts = Attempts::new(self, Method::SNAPSHOT, limit.unwrap_or(Duration::MAX));
-        let begun = Instant::now();
         // The official client waits for an unavailable server without a limit.
-        let contact = timeouts.dial.unwrap_or(timeouts.command);
+        let contact = attempts.deadline().or_else(|| self.channel.contact.deadline());
         let most = Method::SNAPSHOT.max_response_bytes(self.channel.target.limits);
         loop {
             let request = attempts.request(Method::SNAPSHOT.path, message.clone(), limit.is_some());
-            let deadline = limit.map_or(contact, |limit| limit.min(contact));
-            let deadline = Instant::now().checked_add(deadline);
             let work = async {
-                let mut incoming = self.channel.open(&request, deadline).await?;
+                let mut incoming = self.channel.open(&request, contact).await?;
                 let first = incoming.message(most).await?;
                 Ok((incoming, first))
             };
@@ -73,11 +69,10 @@ impl Cluster {
                 }
                 Err(failure) => {
                     let unavailable = match &failure {
-                        CallError::Connect(_) => true,
+                        CallError::Connect(_) | CallError::ConnectionLost(..) => true,
                         CallError::Status(_, status) => status.is_unavailable(),
-                        CallError::ConnectionLost(..) => false,
                     };
-                    if unavailable && begun.elapsed() >= contact {
+                    if unavailable && contact.is_some_and(|end| Instant::now() >= end) {
                         return Err(attempts.cluster.deadline_error(causes(failure)).await);
                     }
                     let words = StreamErrorText::from_error(&failure);

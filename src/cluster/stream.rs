@@ -1,17 +1,18 @@
 //! Bidirectional streams that are reopened after a lost connection or an invalid token.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
-use super::Cluster;
 use super::cause::Cause;
 use super::channel::{CallError, Incoming, Outgoing, RpcRequest};
 use super::grpc::{Code, Status};
 use super::retry::{self, Action, MAX_ATTEMPTS, Policy};
 use super::rpc::Method;
 use super::token::Generation;
+use super::{Cluster, causes, timeout_error, with_grace};
 use crate::error::{Exit, Result};
 
 /// Initial delay before reopening a lost stream. It doubles up to [`MAX_BACKOFF`].
@@ -25,13 +26,18 @@ pub struct Stream<'a> {
     cluster: &'a Cluster,
     method: Method,
     policy: Policy,
-    needs_leader: bool,
+    /// Whether a member without a leader ends the stream.
+    pub needs_leader: bool,
+    /// Whether interruptions are not reported, because another stream of the command reports them.
+    pub is_quiet: bool,
+    /// When the first contact with a server must have been made. Set by the first opening.
+    contact_deadline: Option<Instant>,
     open: Option<(Incoming, Outgoing)>,
     /// The token with which the stream was opened last.
     token: Option<Generation>,
     /// Whether this token was just requested, and the server has accepted nothing since.
     token_is_new: bool,
-    /// Whether any response has been received. From then on, the stream is reopened without a time limit.
+    /// Whether any response has been received.
     begun: bool,
     /// Number of consecutive failures.
     failures: u32,
@@ -58,6 +64,8 @@ impl<'a> Stream<'a> {
             method,
             policy,
             needs_leader,
+            is_quiet: false,
+            contact_deadline: None,
             open: None,
             token: None,
             token_is_new: false,
@@ -96,13 +104,35 @@ impl<'a> Stream<'a> {
             anonymous: false,
             needs_leader: self.needs_leader,
         };
-        let opened = self.cluster.channel.open_stream(&request).await;
+        let opened = self.send_first(&request).await;
         // Set only now, so that a canceled opening does not use up the token.
         self.token = Some(token);
         let (incoming, outgoing) = opened?;
         incoming.endpoint().clone_into(&mut self.endpoint);
         self.open = Some((incoming, outgoing));
         Ok(())
+    }
+
+    /// Sends the request that opens the stream. Only the first contact with a server has a time limit.
+    async fn send_first(
+        &mut self,
+        request: &RpcRequest,
+    ) -> Result<(Incoming, Outgoing), CallError> {
+        let channel = &self.cluster.channel;
+        self.contact_deadline = self.contact_deadline.or_else(|| channel.contact.deadline());
+        let deadline = self.contact_deadline.filter(|_| !channel.was_reached());
+        let left =
+            deadline.map_or(Duration::MAX, |end| end.saturating_duration_since(Instant::now()));
+        with_grace(left, pin!(channel.open_stream(request, deadline))).await.unwrap_or_else(|| {
+            let timeout = channel.contact.timeout.unwrap_or_default();
+            Err(timeout_error(&channel.target, timeout, "--command-timeout"))
+        })
+    }
+
+    /// Closes the stream, so that it is reopened at another endpoint.
+    pub fn switch_endpoint(&mut self) {
+        self.close();
+        self.cluster.channel.switch_endpoint();
     }
 
     /// Sends another message. If the stream was lost, the next read reports it.
@@ -173,7 +203,7 @@ impl<'a> Stream<'a> {
     /// Closes the stream after an error, and waits until it may be reopened. Returns the status if it is permanent.
     ///
     /// # Errors
-    /// The first login failed, or no server was reached within the dial timeout.
+    /// The first login failed, or no server was reached in time.
     pub async fn recover(&mut self, failure: CallError) -> Result<Option<Status>> {
         self.close();
         let (cluster, link) = (self.cluster, &self.cluster.channel);
@@ -182,7 +212,13 @@ impl<'a> Stream<'a> {
         }
         self.failures = self.failures.saturating_add(1);
         let doublings = self.failures.saturating_sub(1).min(8);
-        let pause = (INITIAL_BACKOFF * 2_u32.pow(doublings)).min(MAX_BACKOFF);
+        // The first contact is tried until shortly before its deadline.
+        let longest = if link.was_reached() { MAX_BACKOFF } else { 2 * INITIAL_BACKOFF };
+        let pause = (INITIAL_BACKOFF * 2_u32.pow(doublings)).min(longest);
+        let is_late = self.contact_deadline.is_some_and(|end| Instant::now() + pause >= end);
+        if !link.was_reached() && (is_late || matches!(failure, CallError::Connect(_))) {
+            return Err(cluster.deadline_error(causes(failure)).await);
+        }
         let mut level = Reported::Interruption;
         let (name, cause) = match failure {
             CallError::Status(name, status) => {
@@ -204,12 +240,9 @@ impl<'a> Stream<'a> {
                     level = Reported::Refusal;
                 }
                 link.switch_endpoint();
-                (name, Cause::ServerMessage(status.message))
+                (name, status.into())
             }
             CallError::ConnectionLost(name, cause) => (name, cause),
-            failure @ CallError::Connect(_) if !self.begun && !link.was_reached() => {
-                return Err(cluster.error_for(failure, None).await);
-            }
             CallError::Connect(mut causes) => match causes.0.pop() {
                 Some(last) => last,
                 None => return Ok(None),
@@ -219,7 +252,7 @@ impl<'a> Stream<'a> {
         let is_told = self.begun || self.policy != Policy::KeepAlive;
         let is_new = self.reported == Reported::Nothing
             || (level == Reported::Refusal && self.reported != level);
-        if is_told && is_new {
+        if is_told && is_new && link.was_reached() && !self.is_quiet {
             self.reported = level;
             link.target.warn(format_args!("{name}: {cause}; reconnecting"));
         }

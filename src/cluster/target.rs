@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::time::Instant;
+
 use super::conn::KeepAlive;
 use super::endpoint::{Endpoint, Transport};
 use super::tls::Tls;
@@ -42,10 +44,18 @@ impl Limits {
 /// Timeouts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timeouts {
-    /// Timeout for reaching a server, or `None` to use that of the call.
+    /// Timeout of one attempt to connect.
     pub dial: Option<Duration>,
     /// Timeout of a unary call, including the time to connect. Zero fails immediately, as in the official client.
     pub command: Duration,
+}
+
+impl Timeouts {
+    /// Returns the end of an attempt to connect that begins now, within the deadline of all attempts.
+    pub(super) fn attempt_deadline(self, deadline: Option<Instant>) -> Option<Instant> {
+        let attempt = self.dial.and_then(|dial| Instant::now().checked_add(dial));
+        attempt.into_iter().chain(deadline).min()
+    }
 }
 
 /// The connection settings of a cluster.
@@ -63,7 +73,7 @@ pub struct Target {
     pub keep_alive: KeepAlive,
     /// Maximum message sizes.
     pub limits: Limits,
-    /// A name that is not found is looked up again until the dial timeout: the host may be about to start.
+    /// A name that is not found is looked up again until the deadline: the host may be about to start.
     pub awaits_names: bool,
     /// Whether to log requests and retries to standard error (`--debug`).
     pub debug: bool,

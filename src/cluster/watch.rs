@@ -88,7 +88,7 @@ impl Cluster {
     pub fn watches(&self) -> Watches<'_> {
         Watches {
             cluster: self,
-            stream: Stream::new(self, Method::WATCH, Policy::Stream, true),
+            stream: Stream::new(self, Method::WATCH, Policy::Stream, false),
             decoder: self.watch_decoder(),
             all: Vec::new(),
             requested: VecDeque::new(),
@@ -103,6 +103,20 @@ impl Cluster {
 }
 
 impl Watches<'_> {
+    /// Ends the watches when the member has no leader, instead of waiting for one.
+    #[must_use]
+    pub fn requiring_leader(mut self) -> Self {
+        self.stream.needs_leader = true;
+        self
+    }
+
+    /// Omits the warnings about interruptions.
+    #[must_use]
+    pub fn quiet(mut self) -> Self {
+        self.stream.is_quiet = true;
+        self
+    }
+
     /// Adds a watch and returns its index.
     pub fn add(&mut self, watch: Watch) -> usize {
         let (key, range_end) = watch.end.bounds(watch.key);
@@ -148,7 +162,7 @@ impl Watches<'_> {
     /// Returns the next response or part, or `None` when all watches have ended. Cancel-safe.
     ///
     /// # Errors
-    /// No server was reached within the dial timeout, or the login failed.
+    /// No server was reached in time, or the login failed.
     pub async fn next(&mut self) -> Result<Option<WatchUpdate>> {
         loop {
             if let Some(first) = self.updates.front() {
@@ -320,7 +334,9 @@ impl Watches<'_> {
         }
         let last = match failure {
             // As in the official client, a member without a leader ends the watch.
-            CallError::Status(_, status) if status.etcd_error() == Some("no leader") => {
+            CallError::Status(_, status)
+                if self.stream.needs_leader && status.etcd_error() == Some("no leader") =>
+            {
                 self.stream.close();
                 Some(status)
             }

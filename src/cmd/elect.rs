@@ -3,9 +3,8 @@
 use std::ffi::OsString;
 
 use crate::arg::{self, Bytes};
-use crate::cluster::Cluster;
 use crate::cluster::session::Session;
-use crate::cmd::lock::{Limit, acquire, print_key};
+use crate::cmd::lock::{Limit, acquire, left_the_queue, print_key, release_promptly};
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::go::duration::GoDuration;
@@ -40,7 +39,7 @@ pub struct Args {
     listen: bool,
     /// Stop campaigning after this time, with exit status 124
     ///
-    /// 0s tries once.
+    /// 0s tries once. If the cluster is unavailable, the exit status is 1.
     #[arg(long, value_name = "DURATION", value_parser = arg::duration)]
     timeout: Option<GoDuration>,
 }
@@ -95,31 +94,30 @@ async fn campaign(
     let mut out = cx.output(&Format::WITHOUT_RAW)?;
     let limit = Limit::new(name, timeout);
     let cluster = cx.cluster().await?.clone();
-    let mut session = limit.apply(cluster.session(TTL_SECONDS)).await?;
+    let mut session = limit.apply(&cluster, cluster.session(TTL_SECONDS)).await?;
     let mut interruption = SignalListener::new();
     let candidate = (&limit, proposal);
-    let outcome =
-        hold_leadership(&cluster, &mut session, candidate, &mut interruption, &mut out).await;
-    // Exits in any case, even if the lease could not be revoked. It expires by itself.
-    let _ = session.revoke().await;
+    let outcome = hold_leadership(&mut session, candidate, &mut interruption, &mut out).await;
+    let outcome = outcome.and(release_promptly(session).await);
     interruption.release();
     outcome
 }
 
 /// Campaigns, and holds the leadership until a signal is received.
 async fn hold_leadership(
-    cluster: &Cluster,
     session: &mut Session<'_>,
     (limit, proposal): (&Limit<'_>, Vec<u8>),
     interruption: &mut SignalListener,
     out: &mut Output,
 ) -> Result<()> {
-    let expired = || Error::failure("elect: session expired");
-    let turn = acquire(cluster, limit, (session.lease, proposal), interruption);
-    let queued = session.while_alive(turn).await.ok_or_else(expired)??;
-    print_key(cluster, &queued, out).await?;
+    const EXPIRED: &str = "elect: session expired";
+    let turn = acquire(session, limit, proposal, interruption).await?;
+    let (queued, _) = turn.ok_or_else(|| left_the_queue(EXPIRED))?;
+    print_key(session.cluster, &queued, out).await?;
     tokio::select! {
         _ = interruption.wait() => Ok(()),
-        None = session.while_alive(std::future::pending::<()>()) => Err(expired()),
+        loss = session.hold(&queued) => {
+            Err(Error::failure(EXPIRED).caused_by(format!("the leadership is lost, because {loss}")))
+        }
     }
 }

@@ -2,19 +2,21 @@
 
 use std::ffi::OsString;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
+use std::pin::pin;
 use std::time::Duration;
 
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::arg;
 use crate::child::{self, ChildError, Running};
 use crate::cluster::Cluster;
-use crate::cluster::session::{QueuedKey, Session};
+use crate::cluster::queue::QueuedKey;
+use crate::cluster::session::{Loss, Session};
 use crate::context::Context;
 use crate::error::{Error, Exit, Result};
 use crate::go::duration::GoDuration;
 use crate::go::quote::quote;
-use crate::output::{Format, Output, View};
+use crate::output::{Format, Output, View, warn};
 use crate::request::Range;
 use crate::terminal::{self, SignalListener};
 
@@ -46,13 +48,14 @@ pub struct Args {
     ttl: i64,
     /// Stop waiting after this time, with exit status 124
     ///
-    /// 0s tries once.
+    /// 0s tries once. If the cluster is unavailable, the exit status is 1.
     #[arg(long, value_name = "DURATION", value_parser = arg::duration)]
     timeout: Option<GoDuration>,
     /// Signal COMMAND when the lock is lost [default: TERM]
     ///
-    /// A lock is lost when its lease expires because no server was reached in time. Without this flag, COMMAND continues
-    /// after a warning. With it, COMMAND and its children are in a process group of their own.
+    /// A lock is lost when its key is deleted, or its lease was not renewed in time. Without this flag, COMMAND continues
+    /// after a warning. With it, COMMAND and its children are in a process group of their own, and are killed two seconds
+    /// after the signal.
     #[arg(long, value_name = "SIGNAL", num_args = 0..=1, require_equals = true, default_missing_value = "TERM", value_parser = signal)]
     kill_on_lost: Option<i32>,
 }
@@ -65,6 +68,12 @@ fn signal(text: &str) -> Result<i32, String> {
 /// TTL of the session's lease if `--ttl` is zero or negative (`clientv3/concurrency`, `defaultSessionTTL`).
 const DEFAULT_TTL_SECONDS: i64 = 60;
 
+/// Time between the signal of `--kill-on-lost` and SIGKILL. It is short, because the next holder may be running.
+const KILL_GRACE: Duration = Duration::from_secs(2);
+
+/// Time for the release after a signal or an error, so that the program ends promptly.
+const PROMPT_RELEASE: Duration = Duration::from_millis(900);
+
 pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
     let Some((name, command)) = args.words.split_first() else {
         let words = "lock takes a lock name argument and an optional command to execute";
@@ -74,22 +83,42 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
     let ttl = if args.ttl > 0 {
         args.ttl
     } else {
-        crate::output::warn(&format!("--ttl must be greater than 0: using {DEFAULT_TTL_SECONDS}"));
+        warn(&format!("--ttl must be greater than 0: using {DEFAULT_TTL_SECONDS}"));
         DEFAULT_TTL_SECONDS
     };
     let limit = Limit::new(name.as_bytes(), args.timeout);
     let cluster = cx.cluster().await?.clone();
-    let mut session = limit.apply(cluster.session(ttl)).await?;
+    let mut session = limit.apply(&cluster, cluster.session(ttl)).await?;
     let mut interruption = SignalListener::new();
     let wanted = Wanted { limit, command, kill_on_lost: args.kill_on_lost };
-    let outcome = hold(&cluster, &mut session, wanted, &mut interruption, &mut out).await;
-    let released = session.revoke().await;
+    let outcome = match hold(&mut session, wanted, &mut interruption, &mut out).await {
+        Ok(LockEnd::CommandDone(status)) => status.and(release(session, interruption.wait()).await),
+        Ok(LockEnd::Interrupted) => release_promptly(session).await,
+        Err(err) => Err::<(), _>(err).and(release_promptly(session).await),
+    };
     interruption.release();
-    // A signal is not an error, even if the lease could not be revoked.
-    outcome.and_then(|held| match held {
-        LockEnd::Interrupted => Ok(()),
-        LockEnd::CommandDone => released,
-    })
+    outcome
+}
+
+/// Releases the lock, unless `cancel` completes first. An unavailable server is no error, because the lease expires.
+async fn release(session: Session<'_>, cancel: impl Future) -> Result<()> {
+    let released = tokio::select! {
+        released = Box::pin(session.release()) => released,
+        _ = cancel => Ok(()),
+    };
+    match released {
+        Err(err) if err.is_transient() => {
+            let why = err.causes().first().map_or(err.message(), String::as_str);
+            warn(&format!("{why}; the lock is released when its lease expires"));
+            Ok(())
+        }
+        released => released,
+    }
+}
+
+/// Releases a lock or a leadership if the server responds promptly.
+pub async fn release_promptly(session: Session<'_>) -> Result<()> {
+    release(session, sleep(PROMPT_RELEASE)).await
 }
 
 /// The lock to acquire, and the command to run while holding it.
@@ -119,12 +148,18 @@ impl<'a> Limit<'a> {
     /// Waits for a step of the acquisition until the time is over.
     ///
     /// # Errors
-    /// [`Exit::TimedOut`], or the error of the step.
-    pub async fn apply<T>(&self, step: impl Future<Output = Result<T>>) -> Result<T> {
-        match self.end {
-            Some(end) => timeout_at(end, step).await.unwrap_or_else(|_| Err(self.timed_out())),
-            None => step.await,
+    /// The error of the step, or of a cluster that is unavailable. [`Exit::TimedOut`] only if it is available.
+    pub async fn apply<T>(
+        &self,
+        cluster: &Cluster,
+        step: impl Future<Output = Result<T>>,
+    ) -> Result<T> {
+        let Some(end) = self.end else { return step.await };
+        if let Ok(outcome) = timeout_at(end, step).await {
+            return outcome;
         }
+        cluster.check_quorum().await.map_err(|err| err.exit(Exit::Failure))?;
+        Err(self.timed_out())
     }
 
     fn timed_out(&self) -> Error {
@@ -135,98 +170,102 @@ impl<'a> Limit<'a> {
 /// How the lock was released.
 enum LockEnd {
     Interrupted,
-    CommandDone,
+    CommandDone(Result<()>),
 }
 
 async fn hold(
-    cluster: &Cluster,
     session: &mut Session<'_>,
     wanted: Wanted<'_>,
     interruption: &mut SignalListener,
     out: &mut Output,
 ) -> Result<LockEnd> {
     let Wanted { limit, command, kill_on_lost } = wanted;
-    let expired = || Error::failure("session expired");
-    let lease = session.lease;
-    let turn = acquire(cluster, &limit, (lease, Vec::new()), interruption);
-    let queued = session.while_alive(turn).await.ok_or_else(expired)??;
+    let turn = acquire(session, &limit, Vec::new(), interruption).await?;
+    let (queued, revision) = turn.ok_or_else(|| left_the_queue("mutex: session is expired"))?;
     if !command.is_empty() {
-        let key = OsString::from_vec(queued.key);
-        let revision = queued.header.revision.to_string();
+        let (key, revision) = (OsString::from_vec(queued.key.clone()), revision.to_string());
         // Existing variables take precedence, as in the official client.
         let vars = [("ETCD_LOCK_KEY", key), ("ETCD_LOCK_REV", revision.into())];
         let vars = vars.into_iter().filter(|(name, _)| std::env::var_os(name).is_none());
         let vars = vars.map(|(name, value)| (name.into(), value)).collect();
         let running =
             Running::start(command, vars, kill_on_lost.is_some()).map_err(command_error)?;
-        return wait_for_command(running, session, kill_on_lost, interruption).await;
+        return wait_for_command(running, session.hold(&queued), kill_on_lost, interruption).await;
     }
-    print_key(cluster, &queued, out).await?;
+    print_key(session.cluster, &queued, out).await?;
     tokio::select! {
         _ = interruption.wait() => Ok(LockEnd::Interrupted),
-        None = session.while_alive(std::future::pending::<()>()) => Err(expired()),
+        loss = session.hold(&queued) => {
+            Err(Error::failure("session expired").caused_by(format!("the lock is lost, because {loss}")))
+        }
     }
 }
 
 /// Waits until the command exits. If the lock is lost in the meantime, prints a warning immediately.
 async fn wait_for_command(
     mut running: Running,
-    session: &mut Session<'_>,
+    loss: impl Future<Output = Loss>,
     kill_on_lost: Option<i32>,
     interruption: &mut SignalListener,
 ) -> Result<LockEnd> {
-    let mut is_held = true;
+    let mut loss = pin!(loss);
+    let (mut is_held, mut is_interrupted) = (true, false);
     loop {
         tokio::select! {
             biased;
-            ended = running.end() => {
-                return match kill_on_lost {
-                    Some(_) if !is_held => Err(Error::failure("the lock was lost")),
-                    _ => ended.map(|()| LockEnd::CommandDone).map_err(command_error),
-                };
+            // First, because the command may have run without the lock while this process was suspended.
+            loss = &mut loss, if is_held => {
+                is_held = false;
+                if let Some(signal) = kill_on_lost {
+                    warn(&format!("the lock is lost, because {loss}: the command is terminated"));
+                    running.terminate_group(signal, KILL_GRACE).await;
+                    return Err(Error::failure("the lock was lost"));
+                }
+                warn(&format!("the lock is lost, because {loss}: the command continues without it"));
             }
             // Without a process group of its own, the command also receives the signals of the terminal.
             signal = interruption.wait() => {
+                is_interrupted = true;
                 if kill_on_lost.is_some() || !terminal::may_have_sent(signal) {
                     running.signal(signal);
                 }
             }
-            None = session.while_alive(std::future::pending::<()>()), if is_held => {
-                is_held = false;
-                let then = match kill_on_lost {
-                    Some(_) => "the command is terminated",
-                    None => "the command continues without it",
-                };
-                crate::output::warn(&format!("the lock is lost, because its lease expired: {then}"));
-                if let Some(signal) = kill_on_lost {
-                    running.signal(signal);
+            ended = running.end() => {
+                let status = ended.map_err(command_error);
+                if is_interrupted {
+                    return status.map(|()| LockEnd::Interrupted);
                 }
+                return Ok(LockEnd::CommandDone(status));
             }
         }
     }
 }
 
-/// Joins the queue with a lease and a value, and waits until the lock is acquired or a signal is received.
+/// Joins the queue with a value, and waits until the lock is acquired or a signal is received. Returns the key and the
+/// revision of the acquisition, or `None` if the key has left the queue.
 pub async fn acquire(
-    cluster: &Cluster,
+    session: &mut Session<'_>,
     limit: &Limit<'_>,
-    (lease, value): (i64, Vec<u8>),
+    value: Vec<u8>,
     interruption: &mut SignalListener,
-) -> Result<QueuedKey> {
-    let turn = Box::pin(limit.apply(async {
-        let queued = cluster.enqueue(limit.name, lease, value).await?;
-        if !limit.tries_once {
-            cluster.wait_for_turn(&queued).await?;
-        } else if !cluster.has_turn(&queued).await? {
+) -> Result<Option<(QueuedKey, i64)>> {
+    let turn = Box::pin(limit.apply(session.cluster, async {
+        let Some(queued) = session.enqueue(limit.name, value).await? else { return Ok(None) };
+        if limit.tries_once && !queued.was_first {
             return Err(limit.timed_out());
         }
-        Ok(queued)
+        Ok(session.wait_for_turn(&queued).await?.map(|revision| (queued, revision)))
     }));
     tokio::select! {
         biased;
         _ = interruption.wait() => Err(Error::failure("context canceled")),
         turn = turn => turn,
     }
+}
+
+/// Returns the error for a waiter whose key is gone.
+pub fn left_the_queue(message: &str) -> Error {
+    Error::failure(message).caused_by("while waiting, the lease ended or its key was deleted")
 }
 
 /// Prints the key that holds the lock, like `get`.

@@ -8,7 +8,7 @@ use super::Context;
 use crate::cluster::endpoint::Endpoint;
 use crate::cluster::target::{Limits, Login, Target, Timeouts, uses_tls};
 use crate::cluster::tls::{Tls, TlsFiles};
-use crate::cluster::{Cluster, KeepAlive};
+use crate::cluster::{Cluster, FirstContact, KeepAlive};
 use crate::error::{Error, Exit, Result};
 use crate::go::duration::GoDuration;
 use crate::login;
@@ -79,7 +79,8 @@ impl Context {
 
     /// Returns a client for these endpoints, with a connection of its own.
     pub async fn cluster_at(&mut self, endpoints: Vec<String>) -> Result<Cluster> {
-        Cluster::new(self.target_at(endpoints).await?)
+        let target = self.target_at(endpoints).await?;
+        self.client(target)
     }
 
     /// Returns the connection settings for these endpoints, with the TLS files and login of the flags.
@@ -114,7 +115,17 @@ impl Context {
 
     /// Returns a client for another cluster, with the timeouts and message size limits of the flags.
     pub fn cluster_of(&mut self, config: ClusterConfig) -> Result<Cluster> {
-        Cluster::new(self.target_of(config)?)
+        let target = self.target_of(config)?;
+        self.client(target)
+    }
+
+    /// Returns a client that tells a person why it waits for a server.
+    fn client(&self, target: Target) -> Result<Cluster> {
+        let Timeouts { dial, command } = target.timeouts;
+        // The default of --command-timeout does not shorten a long --dial-timeout of a stream.
+        let given = self.stream_timeout().filter(|timeout| !timeout.is_zero());
+        let timeout = dial.map(|dial| given.unwrap_or(command.max(dial)));
+        Cluster::with_contact(target, FirstContact::new(timeout, !self.environment.hints_off))
     }
 
     /// Returns the timeout of a stream: `--command-timeout` if it is set, and else none.

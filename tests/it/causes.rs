@@ -33,8 +33,10 @@ cause_tests! {
     Socket => missing_unix_socket_is_reported;
     ConnectTimeout => connection_timeout_is_reported;
     NoResponse => unresponsive_server_is_reported;
-    Proxy => proxy_error_is_reported;
+    Proxy => unavailable_proxy_is_reported;
+    ProxyRefused => proxy_error_is_reported;
     // Another protocol.
+    HttpStatus => unavailable_load_balancer_is_reported;
     TlsRequired => plain_text_to_a_tls_port_is_reported;
     ClosedEarly => connection_closed_before_a_response_is_reported;
     NotHttp2 => server_without_http2_is_reported;
@@ -105,8 +107,8 @@ fn variants(file: &str, name: &str) -> Vec<String> {
         .collect()
 }
 
-/// Shortens tests of errors that the client retries until the dial timeout.
-const SHORT_DIAL_TIMEOUT: &str = "--dial-timeout=300ms";
+/// Shortens tests of errors that the client retries until the command timeout.
+const SHORT_TIMEOUT: &str = "--command-timeout=500ms";
 
 /// Runs a command with an endpoint.
 fn execute(endpoint: &str, line: &str) -> Outcome {
@@ -183,7 +185,7 @@ fn unknown_host_name_is_reported() {
 fn refused_connection_is_reported() {
     assert_get_fails(
         &Fake::refusing().endpoint(),
-        SHORT_DIAL_TIMEOUT,
+        SHORT_TIMEOUT,
         "connection refused",
         "check that etcd is running",
     );
@@ -193,7 +195,7 @@ fn unreachable_network_is_reported() {
     // TCP does not support multicast addresses.
     assert_get_fails(
         "224.0.0.1:2379",
-        SHORT_DIAL_TIMEOUT,
+        SHORT_TIMEOUT,
         "could not connect (network is unreachable)",
         "",
     );
@@ -202,7 +204,7 @@ fn unreachable_network_is_reported() {
 fn missing_unix_socket_is_reported() {
     assert_get_fails(
         "unix:missing.sock",
-        SHORT_DIAL_TIMEOUT,
+        SHORT_TIMEOUT,
         "could not open the socket (no such file or directory)",
         "this is its socket",
     );
@@ -216,7 +218,7 @@ fn connection_timeout_is_reported() {
     };
     assert_get_fails(
         &full_backlog.address.to_string(),
-        SHORT_DIAL_TIMEOUT,
+        SHORT_TIMEOUT,
         "no connection within the dial timeout",
         "--dial-timeout",
     );
@@ -225,15 +227,34 @@ fn connection_timeout_is_reported() {
 fn unresponsive_server_is_reported() {
     assert_get_fails(
         &Fake::silent().endpoint(),
-        SHORT_DIAL_TIMEOUT,
+        SHORT_TIMEOUT,
         "connected, but the server did not respond",
         "--dial-timeout",
     );
 }
 
+fn unavailable_load_balancer_is_reported() {
+    let balancer = answering(b"HTTP/1.1 503 Service Unavailable\r\n\r\n");
+    assert_get_fails(
+        &balancer,
+        SHORT_TIMEOUT,
+        "a proxy or web server responds with HTTP status 503",
+        "",
+    );
+}
+
+fn unavailable_proxy_is_reported() {
+    let proxy = Fake::refusing();
+    let run = run("etcd.test:2379", &format!("get key {SHORT_TIMEOUT}"));
+    let outcome = run.env("HTTPS_PROXY", proxy.endpoint()).outcome();
+    assert_error(&outcome, "etcd.test:2379", "through the proxy ", "", DEADLINE_EXCEEDED);
+}
+
 fn proxy_error_is_reported() {
     let web = Fake::web();
-    let outcome = run("etcd.test:2379", "get key").env("HTTPS_PROXY", web.endpoint()).outcome();
+    let outcome = run("etcd.test:2379", &format!("get key {SHORT_TIMEOUT}"))
+        .env("HTTPS_PROXY", web.endpoint())
+        .outcome();
     assert!(outcome.said().contains("400"), "{outcome}");
     assert_error(&outcome, "etcd.test:2379", "through the proxy ", "", DEADLINE_EXCEEDED);
 }
@@ -274,7 +295,7 @@ impl TlsServer {
 fn plain_text_to_a_tls_port_is_reported() {
     let secure = TlsServer::saying(&CertSpec::default());
     let endpoint = secure.etcd.endpoint();
-    let outcome = execute(&endpoint, &format!("get key {SHORT_DIAL_TIMEOUT}"));
+    let outcome = execute(&endpoint, &format!("get key {SHORT_TIMEOUT}"));
     let stderr = outcome.said();
     assert!(
         stderr.contains("the connection was plain text")
@@ -314,7 +335,7 @@ pub fn answering(bytes: &'static [u8]) -> String {
 fn connection_closed_before_a_response_is_reported() {
     assert_get_fails(
         &Fake::closing().endpoint(),
-        SHORT_DIAL_TIMEOUT,
+        SHORT_TIMEOUT,
         "the server closed the connection before responding",
         "the port probably expects TLS",
     );
@@ -1000,7 +1021,7 @@ fn failed_endpoints_are_reported_in_the_given_order() {
         let mut order = expected.clone();
         order.rotate_left(first);
         let endpoints: Vec<&str> = order.iter().map(|(endpoint, _)| &**endpoint).collect();
-        let outcome = execute(&endpoints.join(","), &format!("get key {SHORT_DIAL_TIMEOUT}"));
+        let outcome = execute(&endpoints.join(","), &format!("get key {SHORT_TIMEOUT}"));
         outcome.assert_fails(1, DEADLINE_EXCEEDED);
         let stderr = outcome.said();
         for (line, (endpoint, cause)) in stderr.lines().zip(&order) {
@@ -1016,9 +1037,8 @@ fn causes_and_hints_can_be_disabled() {
         (Fake::refusing().endpoint(), DEADLINE_EXCEEDED),
         (etcd.endpoint(), "etcdserver: user name is empty"),
     ] {
-        let outcome = run(&endpoint, &format!("get a {SHORT_DIAL_TIMEOUT}"))
-            .env("ETCDCTL_HINTS", "off")
-            .outcome();
+        let outcome =
+            run(&endpoint, &format!("get a {SHORT_TIMEOUT}")).env("ETCDCTL_HINTS", "off").outcome();
         assert_eq!(outcome.said(), format!("Error: {last}\n"), "{outcome}");
     }
 }

@@ -137,7 +137,7 @@ fn unreachable_endpoint_is_reported_and_the_others_are_printed() {
 
 #[test]
 fn official_error_lines_remain_if_hints_are_disabled() {
-    let line = format!("--endpoints {REFUSING} --dial-timeout 200ms endpoint status");
+    let line = format!("--endpoints {REFUSING} --command-timeout 200ms endpoint status");
     let outcome = Run::ours(words(&line)).env("ETCDCTL_HINTS", "off").outcome();
     let line = "Failed to get the status of endpoint 127.0.0.1:1 (context deadline exceeded)\n";
     assert!(outcome.status == 1 && outcome.said() == line, "{outcome}");

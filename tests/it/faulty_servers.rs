@@ -50,7 +50,8 @@ fn on_purpose_timeout_variables_apply_to_reads_and_writes() {
 #[test]
 fn on_purpose_the_cause_precedes_the_last_line_unless_hints_are_off() {
     let fake = Fake::refusing();
-    let run = || Run::ours(["--endpoints", &fake.endpoint(), "--dial-timeout=300ms", "get", "key"]);
+    let run =
+        || Run::ours(["--endpoints", &fake.endpoint(), "--command-timeout=300ms", "get", "key"]);
     let outcome = run().outcome();
     let address = fake.endpoint().replace("http://", "");
     assert!(outcome.said().contains(&address), "the endpoint is missing\n{outcome}");

@@ -37,6 +37,7 @@ mod maintenance;
 mod make_mirror;
 mod member;
 mod operate;
+mod outages;
 mod peer_urls;
 mod pipes;
 mod pod;

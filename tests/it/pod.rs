@@ -76,7 +76,7 @@ impl Pod {
         })?;
         // Connections are refused immediately until the server listens.
         pod.wait_for(|pod| {
-            let health = pod.inside(&[], &["endpoint", "health", "--dial-timeout=100ms"]);
+            let health = pod.inside(&[], &["endpoint", "health", "--command-timeout=100ms"]);
             health.status.success().then_some(())
         })?;
         Some(pod)

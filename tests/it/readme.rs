@@ -4,7 +4,7 @@ use std::fs;
 
 use crate::docs::{Sandbox, console_blocks, run_block};
 use crate::pod::USING;
-use crate::support::{Etcd, Fake, Run, ours, project, servers, words};
+use crate::support::{Etcd, Run, ours, project, servers, words};
 
 fn readme() -> String {
     fs::read_to_string(project().join("README.md")).expect("could not read README.md")
@@ -21,8 +21,8 @@ fn the_introduction_of_the_readme_matches_the_output() {
 
 #[test]
 fn the_error_in_the_readme_matches_the_output() {
-    let fake = Fake::closing();
-    let endpoint = fake.endpoint().replace("http://", "https://");
+    let etcd = Etcd::start();
+    let endpoint = etcd.endpoint().replace("http://", "https://");
     let outcome = Run::ours(["--endpoints", &endpoint, "get", "key"]).outcome();
     let stderr =
         String::from_utf8_lossy(&outcome.stderr).replace(&endpoint, "https://127.0.0.1:2379");

@@ -13,7 +13,7 @@ fn errors_and_hints_are_colored_on_a_terminal() {
     let endpoint = Fake::refusing().endpoint();
     let run = |flags: &[&str]| {
         Run::ours(
-            [&["--endpoints", &endpoint, "--dial-timeout=100ms", "get", "key"], flags].concat(),
+            [&["--endpoints", &endpoint, "--command-timeout=100ms", "get", "key"], flags].concat(),
         )
     };
     let colored = run(&[]).on_xterm();
@@ -63,7 +63,7 @@ fn doctor_fits_the_terminal_and_ends_with_the_first_remedy() {
         let run = Run::ours([
             "doctor",
             "--color=never",
-            "--dial-timeout=100ms",
+            "--command-timeout=100ms",
             "--endpoints",
             &endpoint,
         ]);

@@ -413,9 +413,9 @@ fn transactions_are_not_retried() {
 }
 
 #[test]
-fn on_purpose_transactions_respect_the_dial_timeout() {
+fn on_purpose_transactions_respect_the_command_timeout() {
     let fake = Fake::refusing();
-    let args = ["--endpoints", &fake.endpoint(), "--dial-timeout", "200ms", "txn"];
+    let args = ["--endpoints", &fake.endpoint(), "--command-timeout", "200ms", "txn"];
     let outcome = Run::ours(args).stdin(b"\n\n\n").outcome();
     outcome.assert_fails(1, "context deadline exceeded");
 }

@@ -302,9 +302,9 @@ fn our_own_formats_contain_the_event_type() {
 }
 
 #[test]
-fn on_purpose_a_watch_without_a_server_ends_at_the_dial_timeout() {
+fn on_purpose_a_watch_without_a_server_ends_at_the_command_timeout() {
     let outcome =
-        Run::ours(words("--endpoints 127.0.0.1:1 --dial-timeout 100ms watch a")).outcome();
+        Run::ours(words("--endpoints 127.0.0.1:1 --command-timeout 100ms watch a")).outcome();
     outcome.assert_fails(1, "context deadline exceeded");
 }
 

@@ -15,7 +15,7 @@ pub use self::request::FailedRequest;
 use super::cause::{Cause, Causes, Rejection};
 use super::channel::{CallError, Channel, RpcRequest};
 use super::endpoint::Endpoint;
-use super::grpc::{self, Code, Status};
+use super::grpc::{self, Code, Origin, Status};
 use super::metrics;
 use super::retry;
 use super::rpc::Method;
@@ -61,21 +61,18 @@ impl Cluster {
             CallError::Status(name, status) => {
                 let error =
                     Error::failure(status.official_text()).transient(retry::is_transient(&status));
-                match self.rejection(&status, request).await {
-                    Some(why) => Causes(vec![(name, Cause::Rejected(why))]).add_to(error),
+                let is_ambiguous = is_ambiguous(&status);
+                let error = match self.rejection(&status, request).await {
+                    Some(why) => return Causes(vec![(name, Cause::Rejected(why))]).add_to(error),
+                    None if matches!(status.origin, Origin::Http(_)) => {
+                        Causes(vec![(name, status.into())]).add_to(error)
+                    }
                     None => error,
-                }
+                };
+                with_unknown_result(error, request.filter(|_| is_ambiguous))
             }
             CallError::ConnectionLost(name, cause) => {
-                let error = connection_error(name, cause).transient(true);
-                match request
-                    .filter(|request| request.may_be_applied() && error.hint_text().is_none())
-                {
-                    Some(_) => error.hint(
-                        "the request may have been applied: check the result before you repeat it",
-                    ),
-                    None => error,
-                }
+                with_unknown_result(connection_error(name, cause).transient(true), request)
             }
         }
     }
@@ -135,6 +132,7 @@ impl Cluster {
                 Rejection::Compacted { oldest: self.oldest_revision(request).await }
             }
             Some("request is too large") => Rejection::TooLarge { size: size() },
+            None if status.origin != Origin::Grpc => return None,
             None if status.code == Code::UNIMPLEMENTED => Rejection::UnknownRpc {
                 name: request.map_or("this", |request| request.path).replace("/etcdserverpb.", ""),
                 version: self.current_status().await.map(|status| status.version),
@@ -186,7 +184,7 @@ impl Cluster {
             &WatchRequest { request: Some(WatchRequestKind::Create(create)) },
         );
         let listen = async {
-            let (mut incoming, _outgoing) = self.channel.open_stream(&request).await.ok()?;
+            let (mut incoming, _outgoing) = self.channel.open_stream(&request, None).await.ok()?;
             loop {
                 let bytes = incoming.message(MAX_RESPONSE_BYTES).await.ok()??;
                 let response = WatchResponse::decode(bytes).ok()?;
@@ -244,13 +242,35 @@ async fn response<M: Message + Default>(link: &Channel, request: &RpcRequest) ->
     M::decode(incoming.message(MAX_RESPONSE_BYTES).await.ok()??).ok()
 }
 
+/// Returns whether a request may have been applied despite this error.
+pub fn is_ambiguous(status: &Status) -> bool {
+    match (status.origin, status.etcd_error()) {
+        (Origin::Unprocessed, _) => false,
+        (Origin::Reset, _) => true,
+        (Origin::Http(status), _) => status.is_server_error(),
+        (Origin::Grpc, Some(error)) => {
+            error.starts_with("request timed out") || error == "server stopped"
+        }
+        (Origin::Grpc, None) => {
+            matches!(status.code, Code::UNAVAILABLE | Code::CANCELED | Code::INTERNAL)
+        }
+    }
+}
+
+/// Adds to the error of a write that it may have been applied, and how to find out.
+pub fn with_unknown_result(error: Error, request: Option<&FailedRequest>) -> Error {
+    match request.and_then(FailedRequest::change) {
+        Some(change) => error.hint(format!("the request may have been applied: {}", change.hint())),
+        None => error,
+    }
+}
+
 /// Adds to the causes of a timeout that the write may have been applied.
 pub fn mark_unconfirmed(causes: Causes, request: Option<&FailedRequest>) -> Causes {
-    let Some(request) = request.filter(|request| request.may_be_applied()) else { return causes };
-    let defragments = request.is_defragmentation();
+    let Some(change) = request.and_then(FailedRequest::change) else { return causes };
     let each = causes.0.into_iter().map(|(name, cause)| match cause {
         Cause::ResponseTimeout(_) | Cause::ServerMessage(_) => {
-            (name, Cause::Unconfirmed { why: cause.to_string(), defragments })
+            (name, Cause::Unconfirmed { why: cause.to_string(), change })
         }
         cause => (name, cause),
     });

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use prost::Message;
 
 use super::range::KeyRange;
+use crate::cluster::change::Change;
 use crate::cluster::grpc::PREFIX_BYTES;
 use crate::cluster::rpc::Method;
 use crate::proto::{
@@ -111,49 +112,8 @@ impl FailedRequest {
         Some(RequiredPermissions { verb: "read or write", ranges, access: None, command: None })
     }
 
-    /// Returns whether the server may have applied the request, or may still apply it.
-    pub fn may_be_applied(&self) -> bool {
-        match self.path.rsplit('/').next().unwrap_or_default() {
-            "Put" | "DeleteRange" | "Txn" | "Compact" | "LeaseGrant" | "LeaseRevoke"
-            | "MemberAdd" | "MemberRemove" | "MemberUpdate" | "MemberPromote" | "MoveLeader"
-            | "Downgrade" | "AuthEnable" | "AuthDisable" => true,
-            name if name.starts_with("User") || name.starts_with("Role") => {
-                !name.ends_with("Get") && !name.ends_with("List")
-            }
-            _ => self.is_defragmentation(),
-        }
-    }
-
-    /// Returns whether the request defragments a database.
-    pub fn is_defragmentation(&self) -> bool {
-        self.path.ends_with("/Defragment")
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_requests_that_change_something_may_be_applied() {
-        let request = |path| FailedRequest { path, message: Bytes::new() };
-        for path in [
-            "KV/Put",
-            "KV/Txn",
-            "Maintenance/Defragment",
-            "Auth/UserAdd",
-            "Auth/RoleGrantPermission",
-        ] {
-            assert!(request(path).may_be_applied(), "{path}");
-        }
-        for path in [
-            "KV/Range",
-            "Auth/UserGet",
-            "Auth/RoleList",
-            "Maintenance/Status",
-            "Cluster/MemberList",
-        ] {
-            assert!(!request(path).may_be_applied(), "{path}");
-        }
+    /// Returns what the request changes, or `None` if it only reads.
+    pub fn change(&self) -> Option<Change> {
+        Change::of(self.path)
     }
 }

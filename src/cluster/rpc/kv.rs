@@ -1,5 +1,7 @@
 //! The `KV` service.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 
 use super::Method;
@@ -14,6 +16,9 @@ use crate::reply::Answer;
 use crate::request::{
     Compare, Delete, Operand, Operation, Operator, Put, Range, SortOrder, SortTarget, Txn,
 };
+
+/// Time for a linearizable read that only shows whether there is a quorum.
+const QUORUM_TIMEOUT: Duration = Duration::from_millis(1500);
 
 impl Cluster {
     /// Reads a small range with a single request. For other ranges, see [`Cluster::range`].
@@ -30,6 +35,11 @@ impl Cluster {
             Err(err) if err.message() == "etcdserver: permission denied" => Ok(None),
             Err(err) => Err(err),
         }
+    }
+
+    /// Checks briefly that a quorum responds. After a wait in vain, this shows whether anything could have happened.
+    pub async fn check_quorum(&self) -> Result<()> {
+        self.with_timeout(QUORUM_TIMEOUT).read_health(false).await.map(drop)
     }
 
     /// Writes a key.

@@ -1,8 +1,11 @@
 //! The `Lease` service.
 
+use prost::Message as _;
+use ring::rand::{SystemRandom, generate};
+
 use super::Method;
 use crate::cluster::Cluster;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::proto::{
     LeaseGrantRequest, LeaseGrantResponse, LeaseLeasesRequest, LeaseLeasesResponse,
     LeaseRevokeRequest, LeaseRevokeResponse, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse,
@@ -10,10 +13,22 @@ use crate::proto::{
 use crate::reply::Answer;
 
 impl Cluster {
-    /// Grants a lease with a TTL in seconds. The server chooses the ID if it is 0.
+    /// Grants a lease with a TTL in seconds, and with a random ID if `id` is 0. If the server chose the ID, a request
+    /// that is retried after a lost response would grant a second lease.
     pub async fn lease_grant(&self, ttl: i64, id: i64) -> Result<Answer<LeaseGrantResponse>> {
-        let request = LeaseGrantRequest { ttl, id };
-        self.call(Method::LEASE_GRANT, &request).await
+        let request = LeaseGrantRequest { ttl, id: if id == 0 { random_id()? } else { id } };
+        match self.call(Method::LEASE_GRANT, &request).await {
+            Err(err) if id == 0 && err.message() == "etcdserver: lease already exists" => {
+                let lease = self.lease_time_to_live(request.id, false).await?.message;
+                if lease.ttl < 0 {
+                    return Err(err);
+                }
+                let (header, id, ttl) = (lease.header, lease.id, lease.granted_ttl);
+                let message = LeaseGrantResponse { header, id, ttl, error: String::new() };
+                Ok(Answer { bytes: message.encode_to_vec().into(), message })
+            }
+            granted => granted,
+        }
     }
 
     /// Revokes a lease, which deletes its keys.
@@ -37,4 +52,11 @@ impl Cluster {
         let request = LeaseLeasesRequest {};
         self.call(Method::LEASE_LEASES, &request).await
     }
+}
+
+/// Returns a positive ID with 16 hexadecimal digits, like those of servers.
+fn random_id() -> Result<i64> {
+    let random = generate::<[u8; 8]>(&SystemRandom::new())
+        .map_err(|_| Error::failure("the system provides no random numbers"))?;
+    Ok((i64::from_ne_bytes(random.expose()) & i64::MAX) | (1 << 62))
 }

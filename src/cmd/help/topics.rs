@@ -25,7 +25,7 @@ pub const ALL: [Topic; 7] = [
 
 Server certificates are verified against the CA bundle of --cacert, or against the CAs of the system. The host of the endpoint must be among the subject alternative names of the certificate, and is also sent as the server name (SNI). A certificate that is expired, not yet valid, or signed by an unknown authority is rejected. Pass --cert and --key, a client certificate and its private key, for mutual TLS.
 
-Connecting is bounded by --dial-timeout, and every request by --command-timeout. Streams such as watch and snapshot save have no deadline unless --command-timeout is given. Keepalives detect a broken connection.",
+One attempt to connect is bounded by --dial-timeout. Every request, and the first contact of a stream, is retried until --command-timeout. Streams such as watch and snapshot save have no deadline unless --command-timeout is given. Keepalives detect a broken connection.",
         items: &[],
     },
     Topic {

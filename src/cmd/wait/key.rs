@@ -9,7 +9,7 @@ use crate::arg::{self, Bytes};
 use crate::cluster::Cluster;
 use crate::cluster::watch::WatchUpdate;
 use crate::context::Context;
-use crate::error::{Error, Result};
+use crate::error::{Error, Exit, Result};
 use crate::go::quote::quote;
 use crate::output::{self, Format};
 use crate::proto::{Event, is_deletion};
@@ -100,6 +100,13 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
         }
         Some(_) => Ok(()),
         None => {
+            if seen.unavailable.is_none() && !limit.is_zero() {
+                seen.unavailable = cluster.check_quorum().await.err();
+            }
+            // A server that is not up is waited for like the key. One that cannot read may have the key already.
+            if let Some(err) = seen.unavailable.take_if(|_| cluster.is_connected()) {
+                return Err(err.exit(Exit::Failure));
+            }
             let since =
                 seen.exists_since.map(|since| format!(": it exists since revision {since}"));
             let words = format!("timed out waiting for {}", wanted.awaited());
@@ -144,7 +151,7 @@ impl Wanted {
         revision: i64,
         seen: &mut Seen,
     ) -> Result<Option<i64>> {
-        let mut watches = cluster.watches();
+        let mut watches = cluster.watches().requiring_leader();
         let (key, end) = (self.key.clone(), self.end.clone());
         watches.add(Watch { key, end, revision: revision.saturating_add(1), ..Watch::default() });
         while let Ok(Some(WatchUpdate { response, end: None, .. })) = watches.next().await {

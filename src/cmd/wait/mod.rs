@@ -6,7 +6,7 @@ mod key;
 use std::time::Duration;
 
 use crate::arg::{self, Bytes};
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, FirstContact};
 use crate::context::Context;
 use crate::error::{Error, Exit, Result};
 use crate::go::duration::GoDuration;
@@ -79,16 +79,16 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
     }
 }
 
-/// Returns a client whose dial timeout is the limit. Until then, refused connections and names that do not resolve are
+/// Returns a client that tries to connect until the limit. Until then, refused connections and names that do not resolve are
 /// retried. Errors that do not change over time are reported immediately.
 async fn cluster_with_dial_timeout(limit: Duration, cx: &mut Context) -> Result<Cluster> {
     let endpoints = cx.endpoints().await?;
     let mut target = cx.target_at(endpoints).await?;
-    if !limit.is_zero() {
-        target.timeouts.dial = Some(limit);
-        target.awaits_names = true;
+    if limit.is_zero() {
+        return Cluster::new(target);
     }
-    Cluster::new(target)
+    target.awaits_names = true;
+    Cluster::with_contact(target, FirstContact::new(Some(limit), false))
 }
 
 /// Returns the error for a condition that is not met in time, with the reason why no server responds, if there is one.

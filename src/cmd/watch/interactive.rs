@@ -42,7 +42,7 @@ pub async fn run(variables: &Variables, decode: Decode, cx: &mut Context) -> Res
     cluster.login().await?;
     let mut lines = lines()?;
     let mut session = Session {
-        watches: cluster.watches(),
+        watches: cluster.watches().requiring_leader(),
         printers: Vec::new(),
         tasks: JoinSet::new(),
         out: Arc::new(Mutex::new(out)),

@@ -132,7 +132,7 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
         let command = &wanted.command;
         return follower.run(&mut Consumer { out: &mut out, command, keys, plugins }).await;
     }
-    let mut watches = cx.cluster().await?.watches();
+    let mut watches = cx.cluster().await?.watches().requiring_leader();
     watches.add(wanted.watch);
     let mut over = Error::new(Exit::Interrupted, "watch is canceled by the server");
     while let Some(update) = watches.next().await? {

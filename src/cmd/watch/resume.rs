@@ -114,7 +114,7 @@ impl<'a> Follower<'a> {
     /// # Errors
     /// The server ended the watch, or the consumer failed.
     pub async fn run(&mut self, consumer: &mut Consumer<'_>) -> Result<()> {
-        let mut watches = self.cluster.watches();
+        let mut watches = self.cluster.watches().requiring_leader();
         let wants_progress = self.watch.progress_notify;
         // Progress notifications advance the recorded revision while there are no events, so that it is not compacted.
         let with_progress = |watch: &Watch| Watch { progress_notify: true, ..watch.clone() };

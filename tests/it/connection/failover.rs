@@ -75,7 +75,7 @@ fn causes(stderr: &str) -> Vec<&str> {
 }
 
 #[test]
-fn all_unreachable_endpoints_are_reported_after_the_dial_timeout() {
+fn all_unreachable_endpoints_are_reported_after_the_command_timeout() {
     let (refused, silent, closed) = (Fake::refusing(), Fake::silent(), Fake::closing());
     let dead = [
         (silent.endpoint(), "connected, but the server did not respond"),
@@ -93,7 +93,7 @@ fn all_unreachable_endpoints_are_reported_after_the_dial_timeout() {
     }
     for order in orders {
         let endpoints: Vec<&str> = order.iter().map(|(endpoint, _)| &**endpoint).collect();
-        let args = with_endpoints(&endpoints.join(","), &["get", "key", "--dial-timeout=300ms"]);
+        let args = with_endpoints(&endpoints.join(","), &["get", "key", "--command-timeout=500ms"]);
         let (outcome, elapsed) = timed(Run::ours(args));
         outcome.assert_fails(1, "context deadline exceeded");
         assert!(elapsed < BELOW_DEFAULT, "{elapsed:?}\n{outcome}");
@@ -107,13 +107,15 @@ fn all_unreachable_endpoints_are_reported_after_the_dial_timeout() {
 }
 
 #[test]
-fn default_dial_timeout_is_two_seconds() {
-    for fake in [Fake::refusing(), Fake::silent()] {
+fn attempts_take_two_seconds_and_end_after_five_by_default() {
+    let fakes = [Fake::refusing(), Fake::silent()];
+    crate::support::run::in_parallel(&fakes, |fake| {
         let (outcome, elapsed) =
             timed(Run::ours(with_endpoints(&fake.endpoint(), &["get", "key"])));
         outcome.assert_fails(1, "context deadline exceeded");
-        assert!((1800..4000).contains(&elapsed.as_millis()), "{elapsed:?}\n{outcome}");
-    }
+        assert!((4800..8000).contains(&elapsed.as_millis()), "{elapsed:?}\n{outcome}");
+    });
+    assert_eq!(fakes[1].calls(), 3);
 }
 
 #[test]
@@ -132,11 +134,11 @@ fn command_timeout_limits_connecting_without_a_dial_timeout() {
 }
 
 #[test]
-fn connecting_is_retried_until_the_dial_timeout() {
+fn connecting_is_retried_until_the_command_timeout() {
     let mut etcd = Etcd::start();
     etcd.put(b"key", b"value");
     etcd.stop();
-    let line = ["get", "key", "--dial-timeout=60s", "--command-timeout=60s"];
+    let line = ["get", "key", "--dial-timeout=200ms", "--command-timeout=60s"];
     let run = Run::ours(with_endpoints(&etcd.endpoint(), &line)).deadline(Duration::from_secs(60));
     let mut running = run.start();
     // Long enough for a refused connection, even if the program starts slowly.
@@ -207,8 +209,9 @@ fn calls_to_a_suspended_server_fail_after_the_timeout() {
         etcd.freeze();
         let endpoint = etcd.endpoint();
         for line in [&["get", "key"][..], &["put", "key", "value"], &["del", "other"]] {
-            for timeout in ["--command-timeout=500ms", "--dial-timeout=500ms"] {
-                let line: Vec<&str> = line.iter().copied().chain([timeout]).collect();
+            for timeout in ["--dial-timeout=2s", "--dial-timeout=100ms"] {
+                let line: Vec<&str> =
+                    line.iter().copied().chain([timeout, "--command-timeout=500ms"]).collect();
                 let (outcome, elapsed) = timed(Run::ours(with_endpoints(&endpoint, &line)));
                 outcome.assert_fails(1, "context deadline exceeded");
                 assert!((400..1500).contains(&elapsed.as_millis()), "{elapsed:?}\n{outcome}");

@@ -1,7 +1,7 @@
 //! Servers that violate the protocol: wrong lengths, endless streams and headers, responses out of order. The program
 //! must end in bounded time and memory, and report the cause.
 
-mod server;
+pub mod server;
 
 use std::io::{Read, Write};
 use std::net::SocketAddr;
@@ -385,8 +385,8 @@ fn unexpected_content_type_is_reported() {
     });
     run_line(&server.endpoint(), "get key").assert(
         1,
-        DEADLINE_EXCEEDED,
-        "it responds with HTTP status 200",
+        "rpc error: code = Unknown desc = unexpected HTTP status code received from server: 200 (OK); transport: received unexpected content-type \"text/html\"",
+        "responds with HTTP status 200",
     );
 }
 

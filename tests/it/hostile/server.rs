@@ -13,13 +13,15 @@ use prost::Message;
 
 pub const DATA: u8 = 0;
 pub const HEADERS: u8 = 1;
+pub const RST_STREAM: u8 = 3;
 pub const SETTINGS: u8 = 4;
 pub const PING: u8 = 6;
+pub const GOAWAY: u8 = 7;
 pub const CONTINUATION: u8 = 9;
 
 const ACK: u8 = 1;
-const END_STREAM: u8 = 1;
-const END_HEADERS: u8 = 4;
+pub const END_STREAM: u8 = 1;
+pub const END_HEADERS: u8 = 4;
 
 /// A server that runs until it is dropped, with a thread for each connection.
 pub struct HostileServer {
@@ -153,6 +155,11 @@ impl Connection {
         let length = u32::try_from(payload.len()).expect("the payload is too large").to_be_bytes();
         let head = [&length[1..], &[kind, flags], &id.to_be_bytes()].concat();
         self.stream.write_all(&[&head, payload].concat())
+    }
+
+    /// Closes the connection.
+    pub fn close(&mut self) -> io::Result<()> {
+        self.stream.shutdown(std::net::Shutdown::Write)
     }
 
     /// Sends the headers of a response.

@@ -30,13 +30,16 @@ fn lock_and_elect_fail_after_the_timeout() {
 }
 
 #[test]
-fn the_timeout_of_lock_and_elect_includes_the_lease() {
+fn timeouts_without_a_quorum_are_failures_with_their_cause() {
     let (_cluster, endpoint) = without_quorum();
-    for line in ["lock l --timeout 500ms -- echo held", "elect l one --timeout 500ms"] {
+    let lines = ["lock l true", "elect l one", "wait key key --exists"];
+    crate::support::run::in_parallel(lines, |line| {
         let begun = Instant::now();
-        with_endpoints(&endpoint, line).outcome().assert_fails(124, "timed out waiting for \"l\"");
+        let outcome = with_endpoints(&endpoint, &format!("{line} --timeout 500ms")).outcome();
+        outcome.assert_fails(1, "context deadline exceeded");
+        assert!(outcome.said().contains("the cluster has no leader"), "{outcome}");
         assert!(begun.elapsed() < Duration::from_secs(3), "{line}: {:?}", begun.elapsed());
-    }
+    });
 }
 
 #[test]
@@ -58,7 +61,7 @@ fn the_loss_of_a_lock_is_reported_while_its_command_runs() {
     );
     assert!(warned.lives());
     let end = warned.end();
-    assert!(end.status == 0 || end.last_error().is_some(), "{end:?}");
+    assert!(end.status == 0 && end.stderr.contains("released when its lease expires"), "{end:?}");
     assert!(end.stdout.ends_with("done\n"), "{end:?}");
     etcd.restart();
     let killed = start(&["--kill-on-lost"], "echo begun; sleep 60 & wait");
