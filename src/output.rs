@@ -1,8 +1,10 @@
 //! Standard output. Only this module writes to it.
 
-use std::fs::File;
+use std::fs::{File, Metadata};
 use std::io::{self, Write};
 use std::os::fd::AsFd;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use crate::buffer::BufferedWriter;
@@ -315,6 +317,14 @@ pub fn warn(line: &str) {
 #[must_use]
 pub fn is_a_persons_terminal() -> bool {
     stdout().is_ok_and(|out| terminal::is_interactive(&out))
+}
+
+/// Returns whether a path names the file or pipe that standard output is connected to.
+#[must_use]
+pub fn is_at(path: &Path) -> bool {
+    let identity = |about: io::Result<Metadata>| about.ok().map(|about| (about.dev(), about.ino()));
+    let out = stdout().ok().and_then(|out| identity(out.metadata()));
+    out.is_some() && out == identity(path.metadata())
 }
 
 /// Returns whether text on standard output is colored. Data never is.

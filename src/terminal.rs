@@ -8,6 +8,8 @@ use std::os::fd::AsFd;
 use std::os::unix::net;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
 
 use rustix::fs::{FileType, fstat};
 use rustix::process::getpgrp;
@@ -22,6 +24,9 @@ use tokio::net::UnixStream;
 
 use crate::color;
 
+/// Interval at which a terminal without a size is checked.
+const SIZE_POLL: Duration = Duration::from_millis(5);
+
 /// Returns whether a stream is a terminal.
 #[must_use]
 pub fn is_terminal(stream: impl AsFd) -> bool {
@@ -32,8 +37,25 @@ pub fn is_terminal(stream: impl AsFd) -> bool {
 /// client usually provide neither.
 #[must_use]
 pub fn is_interactive(stream: impl AsFd) -> bool {
-    let capable = std::env::var_os("TERM").is_some_and(|term| !term.is_empty() && term != "dumb");
-    capable && isatty(&stream) && tcgetwinsize(&stream).is_ok_and(|size| size.ws_col != 0)
+    may_be_interactive(&stream) && columns(&stream).is_some()
+}
+
+/// Returns whether a terminal is interactive, or only lacks a size.
+#[must_use]
+pub fn may_be_interactive(stream: impl AsFd) -> bool {
+    std::env::var_os("TERM").is_some_and(|term| !term.is_empty() && term != "dumb")
+        && isatty(stream)
+}
+
+/// Returns whether a terminal is interactive, after waiting at most `timeout` for its size: `kubectl exec -it` and
+/// `docker exec -it` send it only after the program has started.
+#[must_use]
+pub fn becomes_interactive(stream: impl AsFd, timeout: Duration) -> bool {
+    let begun = Instant::now();
+    while may_be_interactive(&stream) && columns(&stream).is_none() && begun.elapsed() < timeout {
+        sleep(SIZE_POLL);
+    }
+    is_interactive(stream)
 }
 
 /// Returns the number of columns if a stream is a terminal with a size.

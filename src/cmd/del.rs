@@ -1,6 +1,5 @@
 //! The `del` command.
 
-use std::io::Write;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -56,6 +55,7 @@ pub struct Args {
     /// Export the keys to FILE before they are deleted
     ///
     /// `etcdctl import FILE` restores them.
+    /// An earlier FILE is kept under a dated name. With DIR/, each backup gets a dated name in DIR.
     #[arg(long, value_name = "FILE", value_parser = arg::path())]
     backup_to: Option<PathBuf>,
     /// Only if the range has at most N keys
@@ -120,7 +120,7 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
         pause(&warning).await;
     }
     let cluster = cx.cluster().await?;
-    if !yes && delete.end != RangeEnd::Key && confirm::is_possible() {
+    if !yes && delete.end != RangeEnd::Key && confirm::may_be_possible() {
         confirm(&delete, cluster).await?;
     }
     let mut checked = None;
@@ -138,6 +138,8 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
         checked = Some(revision);
     }
     if let Some(path) = &args.backup_to {
+        // No backup is written of a key that stays.
+        conditions::check(cluster, &delete.key, conditions.clone()).await?;
         let Delete { key, end, .. } = delete.clone();
         let revision = checked.unwrap_or_default();
         let pinned = Source::Cluster(cluster).pin(&key, revision, false).await?;
@@ -191,6 +193,9 @@ async fn confirm(delete: &Delete, cluster: &Cluster) -> Result<()> {
     } else {
         return Ok(());
     };
+    if !confirm::is_possible() {
+        return Ok(());
+    }
     confirm::ask(&format!("This deletes {what}: {}. Continue?", keys(count)))
 }
 
@@ -233,7 +238,7 @@ fn keys(count: i64) -> String {
 
 /// Prints a warning and pauses, like the official client, so that the user can interrupt the command.
 pub async fn pause(warning: &str) {
-    let _ = writeln!(std::io::stderr(), "{warning}");
+    crate::output::warn(warning);
     tokio::time::sleep(Duration::from_secs(2)).await;
 }
 

@@ -1,14 +1,18 @@
 //! `export`: writes keys and values as lines of JSON, or as a smaller snapshot.
 
+use std::fs::File;
+use std::io::{self, Seek};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::arg;
 use crate::cmd::region::Region;
-use crate::cmd::{run_until_signal, run_until_stopped};
+use crate::cmd::{run_until_stopped, run_writing};
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::export::{Export, Head};
-use crate::files::replace::{OWNER_ONLY, Replacement};
+use crate::files::destination::{self, Destination, Purpose};
+use crate::files::temporary;
 use crate::go::errno::call_error;
 use crate::go::size;
 use crate::keyspace::error::KeySpaceError;
@@ -62,6 +66,10 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
         return Err(Error::bad_args("--db cannot be used with --output, --leases or --limit"));
     }
     cx.output(&[Format::Simple, Format::Jsonl])?;
+    if let Some((output, input)) = args.db.as_ref().or(args.output.as_ref()).zip(args.region.file())
+    {
+        destination::check_is_not_input(output, input)?;
+    }
     if let Some(target) = &args.db {
         return write_snapshot(&args.region, selection, target, cx).await;
     }
@@ -75,7 +83,10 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
         };
         write(export, &pinned, &selection, args.leases, limit).await
     });
-    let keys = if args.output.is_some() { run_until_signal(work).await? } else { work.await? };
+    let keys = match &args.output {
+        Some(path) => run_writing(path, work).await?,
+        None => work.await?,
+    };
     drop(pinned);
     if let Some(path) = &args.output {
         cx.note(&[format!("{} written to {}", count(keys, "key"), path.display())]);
@@ -96,10 +107,10 @@ fn head(pinned: &Pinned<'_>, selection: &Selection) -> Head {
 /// The keys cannot be read, or the file cannot be written.
 pub async fn back_up(pinned: &Pinned<'_>, selection: &Selection, path: &Path) -> Result<u64> {
     let export = Box::pin(async {
-        let export = Export::to_file(path, &head(pinned, selection))?;
+        let export = Export::to_backup(path, &head(pinned, selection))?;
         write(export, pinned, selection, true, usize::MAX).await
     });
-    run_until_signal(export).await
+    run_writing(path, export).await
 }
 
 /// Writes the selected pairs, and each lease before the first key that is attached to it.
@@ -151,20 +162,31 @@ async fn write_snapshot(
     }
     let Pinned { source, revision, .. } = region.open(cx).await?;
     let Source::File(opened) = source else { return Ok(()) };
-    let path = target.to_owned();
-    let written = run_until_stopped(move |stop| {
-        let file = Replacement::small_file(&path, OWNER_ONLY)?;
-        let failed = |err| KeySpaceError::Other(call_error("write", &file.path, &err));
-        let selected = |key: &[u8]| {
-            // Checked here, because this is called for every key.
-            !stop.load(std::sync::atomic::Ordering::Relaxed) && selection.has(key)
-        };
-        let size = opened.write_subset(revision, &selected, &file.file, &failed)?;
-        super::check_not_stopped(&stop)?;
-        file.commit()?;
-        Ok(size)
-    });
-    let subset::Size { keys, bytes } = written.await?;
+    let write = move |file: &File, stop: &AtomicBool, failed: &dyn Fn(&io::Error) -> Error| {
+        // Checked here, because this is called for every key.
+        let selected = |key: &[u8]| !stop.load(Ordering::Relaxed) && selection.has(key);
+        opened.write_subset(revision, &selected, file, &|err| KeySpaceError::Other(failed(&err)))
+    };
+    let subset::Size { keys, bytes } = if destination::is_stream(target) {
+        // The first pages of a database are written last.
+        let mut file = temporary::create()?;
+        let size = write(&file, &AtomicBool::new(false), &temporary::write_error)?;
+        let out = Destination::open(target, Purpose::Export)?;
+        let copied = file.rewind().and_then(|()| io::copy(&mut file, &mut out.file()));
+        copied.map_err(|err| call_error("write", out.path(), &err))?;
+        out.commit()?;
+        size
+    } else {
+        let target = target.to_owned();
+        let written = run_until_stopped(move |stop| {
+            let out = Destination::open(&target, Purpose::Export)?;
+            let size = write(out.file(), &stop, &|err| call_error("write", out.path(), err))?;
+            super::check_not_stopped(&stop)?;
+            out.commit()?;
+            Ok(size)
+        });
+        written.await?
+    };
     let (keys, bytes) = (count(keys as u64, "key"), size::bytes(bytes));
     cx.note(&[format!("{keys} written to {} ({bytes})", target.display())]);
     Ok(())

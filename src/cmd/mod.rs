@@ -50,6 +50,7 @@ pub(crate) mod wait;
 pub(crate) mod watch;
 
 use std::ffi::OsString;
+use std::path::Path;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -58,6 +59,7 @@ use clap::Args as _;
 
 use crate::context::Context;
 use crate::error::{Error, Exit, Result};
+use crate::files::destination;
 use crate::member::{Observer, log};
 use crate::progress::Progress;
 use crate::terminal::{self, SignalListener};
@@ -339,6 +341,14 @@ async fn run_until_signal<T>(work: Pin<Box<dyn Future<Output = Result<T>> + '_>>
             Err(Error::new(Exit::Interrupted, "interrupted"))
         }
     }
+}
+
+/// Runs work that writes an output. A stream leaves nothing to remove, and may block, so signals keep their default action.
+async fn run_writing<T>(
+    output: &Path,
+    work: Pin<Box<dyn Future<Output = Result<T>> + '_>>,
+) -> Result<T> {
+    if destination::is_stream(output) { work.await } else { run_until_signal(work).await }
 }
 
 /// Runs blocking work. After a signal, asks it to stop and waits until it has cleaned up.

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use self::toml::Toml;
 use crate::error::{Error, Result};
+use crate::files::links;
 use crate::files::replace::{OWNER_ONLY, Replacement};
 use crate::go::redact;
 
@@ -224,10 +225,8 @@ impl Contexts {
     /// The file cannot be written, or another process has changed it since it was read.
     pub fn save(&self) -> Result<()> {
         let path = &self.path;
-        DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(path.parent().unwrap_or(Path::new("/")))
+        links::resolve(path.parent().unwrap_or(Path::new("/")))
+            .and_then(|dir| DirBuilder::new().recursive(true).mode(0o700).create(dir))
             .map_err(|err| failed("create the directory of", path, &err))?;
         let new = Replacement::small_file(path, OWNER_ONLY)
             .map_err(|err| failed("write", path, &err.source))?;

@@ -1,46 +1,24 @@
 //! An export on its way to standard output or to a file.
 
 use std::collections::HashSet;
-use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
 
 use super::writer::{Head, Writer};
-use crate::buffer::BufferedWriter;
 use crate::error::{Error, Result};
-use crate::files::replace::{OWNER_ONLY, Replacement};
-use crate::files::write_behind::WriteBehind;
+use crate::files::destination::{Dated, Destination, Purpose, Sink};
 use crate::go::errno::call_error;
 use crate::reply::Pair;
+use crate::terminal;
 
 /// An export that is being written. A file gets its name once it is complete.
 pub struct Export {
     // Dropped first: nothing is written to a file that is removed.
-    writer: Writer<Target>,
-    file: Option<Replacement>,
+    writer: Writer<Sink>,
+    file: Option<Destination>,
+    purpose: Purpose,
     /// The leases that have been written.
     leases: HashSet<i64>,
-}
-
-enum Target {
-    Stdout(BufferedWriter<File>),
-    File(WriteBehind),
-}
-
-impl Write for Target {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        match self {
-            Self::Stdout(out) => out.write(bytes),
-            Self::File(out) => out.write(bytes),
-        }
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        match self {
-            Self::Stdout(out) => out.flush(),
-            Self::File(out) => out.flush(),
-        }
-    }
 }
 
 impl Export {
@@ -48,9 +26,9 @@ impl Export {
     ///
     /// # Errors
     /// It cannot be written.
-    pub fn to_stdout(stdout: File, head: &Head) -> Result<Self> {
-        let writer = Writer::new(Target::Stdout(BufferedWriter::new(stdout)), head)?;
-        Ok(Self { writer, file: None, leases: HashSet::new() })
+    pub fn to_stdout(stdout: impl Write + Send + 'static, head: &Head) -> Result<Self> {
+        let writer = Writer::new(Sink::stream(stdout), head)?;
+        Ok(Self { writer, file: None, purpose: Purpose::Export, leases: HashSet::new() })
     }
 
     /// Starts to write a file, readable by the owner only.
@@ -58,11 +36,22 @@ impl Export {
     /// # Errors
     /// Another process writes the same file, or the directory is not writable.
     pub fn to_file(path: &Path, head: &Head) -> Result<Self> {
-        let file = Replacement::small_file(path, OWNER_ONLY)?;
-        let target = file.file.try_clone().and_then(WriteBehind::new).map(Target::File);
-        let writer = target.and_then(|target| Writer::new(target, head));
-        let writer = writer.map_err(|err| call_error("write", &file.path, &err))?;
-        Ok(Self { writer, file: Some(file), leases: HashSet::new() })
+        Self::open(path, Purpose::Export, head)
+    }
+
+    /// Starts to write the file of `--backup-to`. It never replaces an earlier one, and is discarded if it has no keys.
+    ///
+    /// # Errors
+    /// See [`Export::to_file`].
+    pub fn to_backup(path: &Path, head: &Head) -> Result<Self> {
+        Self::open(path, Purpose::Backup, head)
+    }
+
+    fn open(path: &Path, purpose: Purpose, head: &Head) -> Result<Self> {
+        let file = Destination::open(path, purpose)?;
+        let writer = file.sink().and_then(|sink| Writer::new(sink, head));
+        let writer = writer.map_err(|err| call_error("write", file.path(), &err))?;
+        Ok(Self { writer, file: Some(file), purpose, leases: HashSet::new() })
     }
 
     /// Returns whether a key is attached to a lease that has not been written.
@@ -95,24 +84,26 @@ impl Export {
     /// # Errors
     /// See [`Export::lease`].
     pub fn finish(self) -> Result<u64> {
-        let Self { writer, file, .. } = self;
+        let Self { writer, file, purpose, .. } = self;
         let keys = writer.keys;
-        let finished = writer.finish().and_then(|target| match target {
-            Target::Stdout(mut out) => out.flush(),
-            Target::File(out) => out.finish(),
-        });
-        finished.map_err(|err| error(file.as_ref(), err))?;
-        if let Some(file) = file {
-            file.commit()?;
+        writer.finish().and_then(Sink::finish).map_err(|err| error(file.as_ref(), err))?;
+        if let Some(file) = file.filter(|_| keys > 0 || purpose != Purpose::Backup)
+            && let Some(dated) = file.commit()?
+            && terminal::is_interactive(io::stderr())
+        {
+            terminal::eprint_line(&match dated {
+                Dated::New(path) => format!("the backup is {}", path.display()),
+                Dated::Earlier(path) => format!("the earlier backup is now {}", path.display()),
+            });
         }
         Ok(keys)
     }
 }
 
 /// Returns the error for a failed write to a file, or else to standard output.
-fn error(file: Option<&Replacement>, err: io::Error) -> Error {
+fn error(file: Option<&Destination>, err: io::Error) -> Error {
     match file {
-        Some(file) => call_error("write", &file.path, &err),
+        Some(file) => call_error("write", file.path(), &err),
         None => err.into(),
     }
 }

@@ -1,8 +1,10 @@
-//! Syncing of directories, so that new, renamed and removed entries survive a power failure.
+//! Directories. They are synced so that new, renamed and removed entries survive a power failure.
 
 use std::fs::{self, File};
 use std::io;
 use std::path::Path;
+
+use rustix::fs::{AtFlags, Dir, Mode, OFlags, openat, unlinkat};
 
 use super::disk;
 
@@ -40,6 +42,28 @@ pub fn sync_tree(dir: &Path) -> io::Result<()> {
         }
     }
     sync(dir).map(drop)
+}
+
+/// Removes the contents of an open directory. Its path is not used, because another user may replace that by a link.
+///
+/// # Errors
+/// An entry cannot be removed.
+pub fn clear(dir: &File) -> io::Result<()> {
+    let flags = OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+    for entry in Dir::read_from(dir)? {
+        let entry = entry?;
+        let name = entry.file_name();
+        if name == c"." || name == c".." {
+            continue;
+        }
+        if let Ok(below) = openat(dir, name, flags, Mode::empty()) {
+            clear(&below.into())?;
+            unlinkat(dir, name, AtFlags::REMOVEDIR)?;
+        } else {
+            unlinkat(dir, name, AtFlags::empty())?;
+        }
+    }
+    Ok(())
 }
 
 /// Returns the parent directory of a path, or `.` for a bare file name.

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use rustix::fs::{FallocateFlags, fallocate};
+use rustix::fs::{CWD, FallocateFlags, RenameFlags, fallocate, renameat_with};
 use rustix::io::Errno;
 
 #[cfg(test)]
@@ -93,6 +93,26 @@ pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
     #[cfg(test)]
     let renamed = record::record_rename(from, to);
     fs::rename(from, to)?;
+    #[cfg(test)]
+    renamed();
+    Ok(())
+}
+
+/// Renames a file, unless the new name exists.
+///
+/// # Errors
+/// See `rename(2)`.
+pub fn rename_new(from: &Path, to: &Path) -> io::Result<()> {
+    #[cfg(test)]
+    let renamed = record::record_rename(from, to);
+    match renameat_with(CWD, from, CWD, to, RenameFlags::NOREPLACE) {
+        // Network file systems lack the flag. There, an empty file reserves the name.
+        Err(Errno::INVAL | Errno::NOSYS | Errno::OPNOTSUPP) => {
+            File::create_new(to)?;
+            fs::rename(from, to)?;
+        }
+        other => other?,
+    }
     #[cfg(test)]
     renamed();
     Ok(())

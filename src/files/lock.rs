@@ -1,4 +1,4 @@
-//! `flock(2)` on files that other processes may replace: databases of etcd, and temporary files with fixed names.
+//! `flock(2)` on files that other processes may replace: databases of etcd, and temporary directories with fixed names.
 
 use std::fmt;
 use std::fs::{self, File, TryLockError};

@@ -4,9 +4,13 @@
 //! leave ([`power_cut`]).
 
 pub mod buffer;
+mod dated;
+pub mod destination;
 pub mod dir;
 pub mod disk;
+pub mod links;
 pub mod lock;
+mod part;
 pub mod replace;
 pub mod temporary;
 pub mod write_behind;

@@ -7,30 +7,29 @@ use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rustix::fs::OFlags;
 
 use super::lock::{self, LockError, Mode};
-use super::{dir, disk};
+use super::{dir, disk, links, part};
 use crate::error::Error;
 use crate::go::errno;
 
 /// Readable by the owner only, because databases contain secrets.
 pub const OWNER_ONLY: u32 = 0o600;
-/// Maximum time to wait for another process that replaces the same small file.
-const SMALL_FILE_WAIT: Duration = Duration::from_secs(10);
-const RETRY: Duration = Duration::from_millis(10);
+/// Maximum time to wait for another process that replaces the same file.
+pub(super) const WRITER_WAIT: Duration = Duration::from_secs(10);
 
 /// A file or directory under its temporary path. Removed on drop, unless [`Replacement::commit`] was called.
 ///
-/// It stays locked until then. A temporary file without a lock belonged to a killed process, and is overwritten.
+/// It stays locked until then. A temporary file without a lock belonged to a killed process, and is removed.
 pub struct Replacement {
     /// A file is open for reading and writing, a directory for reading.
     pub file: File,
-    /// The temporary path.
+    /// The temporary path. That of a file lacks its random part, so that messages are those of the official client.
     pub path: PathBuf,
+    temporary: PathBuf,
     target: PathBuf,
     is_dir: bool,
     is_committed: bool,
@@ -47,7 +46,7 @@ pub struct ReplaceError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Call {
     Open,
-    /// Another process writes the same temporary file.
+    /// Another process writes the same target.
     Lock,
     Write,
     CreateDir,
@@ -62,7 +61,7 @@ type Result<T> = std::result::Result<T, ReplaceError>;
 
 impl Call {
     /// Returns a function that creates an error of this call.
-    fn error(self, path: &Path) -> impl Fn(io::Error) -> ReplaceError {
+    pub(super) fn error(self, path: &Path) -> impl Fn(io::Error) -> ReplaceError {
         move |source| ReplaceError { call: self, path: path.to_owned(), source }
     }
 }
@@ -89,37 +88,18 @@ impl From<ReplaceError> for Error {
 }
 
 impl Replacement {
-    /// Starts a new version of the file `target`. `path` is the temporary path in the same directory. Waits at most
-    /// `timeout` for another process that writes the same file.
+    /// Starts a new version of the file `target`. `path` is the pattern of the temporary path in the same directory.
+    /// Waits at most `timeout` for another process that writes the same file.
     ///
     /// # Errors
-    /// The temporary file cannot be created, is a symbolic link, or is locked by another process.
+    /// The temporary file cannot be created, or the other process is still writing.
     pub fn file(target: &Path, path: PathBuf, mode: u32, timeout: Duration) -> Result<Self> {
-        let begun = Instant::now();
-        let held = |_: &File| {
-            if begun.elapsed() >= timeout {
-                return Err(());
-            }
-            sleep(RETRY);
-            Ok(())
-        };
-        let create = |path: &Path| {
-            let no_links = OFlags::NOFOLLOW.bits().cast_signed();
-            let mut options = OpenOptions::new();
-            options.read(true).write(true).create(true).truncate(false);
-            options.mode(mode).custom_flags(no_links).open(path)
-        };
-        let file = match lock::open(&path, Mode::Exclusive, create, held) {
-            // Without support for locks, concurrent processes are not detected.
-            Ok(file) | Err(LockError::Unavailable(file, _)) => file,
-            Err(LockError::Open(err)) => return Err(Call::Open.error(&path)(err)),
-            Err(LockError::Held(())) => return Err(locked(&path)),
-        };
-        let new =
-            Self { file, path, target: target.to_owned(), is_dir: false, is_committed: false };
-        let emptied = disk::set_len(&new.file, 0);
-        let closed = new.file.set_permissions(Permissions::from_mode(mode));
-        emptied.and(closed).map_err(Call::Write.error(&new.path))?;
+        let created = part::create_locked(&path, timeout).map_err(Call::Open.error(&path))?;
+        let (file, temporary) = created.ok_or_else(|| locked(&path))?;
+        let target = target.to_owned();
+        let new = Self { file, path, temporary, target, is_dir: false, is_committed: false };
+        let mode = Permissions::from_mode(mode);
+        new.file.set_permissions(mode).map_err(Call::Write.error(&new.path))?;
         Ok(new)
     }
 
@@ -127,17 +107,20 @@ impl Replacement {
     /// symbolic link, the file that it refers to is replaced.
     ///
     /// # Errors
-    /// See [`Replacement::file`].
+    /// The target is not a regular file. See also [`links::resolve`] and [`Replacement::file`].
     pub fn small_file(target: &Path, mode: u32) -> Result<Self> {
-        let target = fs::canonicalize(target).unwrap_or_else(|_| target.to_owned());
-        Self::file(&target, part_path(&target), mode, SMALL_FILE_WAIT)
+        let target = links::resolve(target).map_err(Call::Open.error(target))?;
+        if target.symlink_metadata().is_ok_and(|about| !about.is_file()) {
+            return Err(Call::Open.error(&target)(io::Error::other("not a regular file")));
+        }
+        Self::file(&target, part_path(&target), mode, WRITER_WAIT)
     }
 
     /// Starts a new directory. `target` must not exist, or be an empty directory. The temporary directory may contain
     /// leftovers of a killed process: see [`Replacement::clear`].
     ///
     /// # Errors
-    /// The temporary directory cannot be created, or is locked by another process.
+    /// The temporary directory cannot be created, belongs to another user, or is locked by another process.
     pub fn dir(target: &Path, path: PathBuf) -> Result<Self> {
         let open = |path: &Path| {
             // The target of a symbolic link must not be cleared.
@@ -146,7 +129,12 @@ impl Replacement {
             options.read(true).custom_flags(flags.bits().cast_signed());
             match DirBuilder::new().mode(0o700).create(path) {
                 Err(err) if err.kind() != io::ErrorKind::AlreadyExists => Err(err),
-                _ => options.open(path),
+                Err(_) => {
+                    let left = options.open(path)?;
+                    links::check_owner("directory", path, &left.metadata()?)?;
+                    Ok(left)
+                }
+                Ok(()) => options.open(path),
             }
         };
         let file = match lock::open(&path, Mode::Exclusive, open, |_| Err(())) {
@@ -154,7 +142,8 @@ impl Replacement {
             Err(LockError::Open(err)) => return Err(Call::CreateDir.error(&path)(err)),
             Err(LockError::Held(())) => return Err(locked(&path)),
         };
-        Ok(Self { file, path, target: target.to_owned(), is_dir: true, is_committed: false })
+        let (temporary, target) = (path.clone(), target.to_owned());
+        Ok(Self { file, path, temporary, target, is_dir: true, is_committed: false })
     }
 
     /// Removes leftovers of a killed process from the temporary directory.
@@ -162,17 +151,7 @@ impl Replacement {
     /// # Errors
     /// A file cannot be removed.
     pub fn clear(&self) -> Result<()> {
-        let cleared = fs::read_dir(&self.path).and_then(|mut entries| {
-            entries.try_for_each(|entry| {
-                let entry = entry?;
-                if entry.file_type()?.is_dir() {
-                    fs::remove_dir_all(entry.path())
-                } else {
-                    fs::remove_file(entry.path())
-                }
-            })
-        });
-        cleared.map_err(Call::Remove.error(&self.path))
+        dir::clear(&self.file).map_err(Call::Remove.error(&self.path))
     }
 
     /// Returns the path that the new file or directory will have.
@@ -195,11 +174,19 @@ impl Replacement {
     ///
     /// # Errors
     /// A system call failed. The target is unchanged, unless that was [`Call::SyncDir`].
-    pub fn commit(mut self) -> Result<bool> {
+    pub fn commit(self) -> Result<bool> {
+        self.commit_with(disk::rename)
+    }
+
+    /// Commits with a function that is given the temporary path and the target.
+    pub(super) fn commit_with(
+        mut self,
+        rename: impl FnOnce(&Path, &Path) -> io::Result<()>,
+    ) -> Result<bool> {
         let synced =
             if self.is_dir { dir::sync_tree(&self.path) } else { disk::sync_all(&self.file) };
         synced.map_err(Call::Sync.error(&self.path))?;
-        disk::rename(&self.path, &self.target).map_err(Call::Rename.error(&self.target))?;
+        rename(&self.temporary, &self.target).map_err(Call::Rename.error(&self.target))?;
         self.is_committed = true;
         let dir = dir::parent_of(&self.target);
         dir::sync(dir).map_err(Call::SyncDir.error(dir))
@@ -209,11 +196,11 @@ impl Replacement {
 impl Drop for Replacement {
     fn drop(&mut self) {
         if !self.is_committed {
-            // Leftovers have a temporary name, and the next process overwrites them.
+            // Leftovers have a temporary name, and the next process removes them.
             let _ = if self.is_dir {
-                fs::remove_dir_all(&self.path)
+                fs::remove_dir_all(&self.temporary)
             } else {
-                fs::remove_file(&self.path)
+                fs::remove_file(&self.temporary)
             };
         }
     }
@@ -223,7 +210,7 @@ fn locked(path: &Path) -> ReplaceError {
     Call::Lock.error(path)(io::Error::from(io::ErrorKind::ResourceBusy))
 }
 
-/// Returns the temporary path `TARGET.part`.
+/// Returns the pattern of temporary paths, `TARGET.part`.
 #[must_use]
 pub fn part_path(target: &Path) -> PathBuf {
     let mut name = OsString::from(target);

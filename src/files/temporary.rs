@@ -1,18 +1,15 @@
 //! Unnamed temporary files, which are removed when the process exits.
 
 use std::env::temp_dir;
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use rustix::fs::fstatvfs;
 
+use super::part;
 use crate::error::Error;
 use crate::go::errno::call_error;
-
-/// Maximum number of names to try, in case of collisions.
-const TRIES: usize = 100;
 
 const HINT: &str = "set TMPDIR to a writable directory with enough space";
 
@@ -32,21 +29,9 @@ pub fn write_error(err: &io::Error) -> Error {
 }
 
 fn unnamed(dir: &Path) -> io::Result<File> {
-    let mut random = fastrand::Rng::new();
-    let mut tries = TRIES;
-    loop {
-        let path = dir.join(format!(".etcdctl-{:016x}", random.u64(..)));
-        let created =
-            OpenOptions::new().read(true).write(true).create_new(true).mode(0o600).open(&path);
-        match created {
-            Err(err) if err.kind() == io::ErrorKind::AlreadyExists && tries > 0 => tries -= 1,
-            Err(err) => return Err(err),
-            Ok(file) => {
-                fs::remove_file(&path)?;
-                return Ok(file);
-            }
-        }
-    }
+    let (file, path) = part::create(&dir.join(".etcdctl.tmp"))?;
+    fs::remove_file(path)?;
+    Ok(file)
 }
 
 /// Returns the free space on the file system of a file in bytes, or `None` if it is unknown.

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use crate::bolt::database::Db;
 use crate::error::{Error, Result};
+use crate::files::links;
 use crate::files::lock::{self, LockError, Mode};
 use crate::go::errno::call_error;
 use crate::keyspace::error::into_error;
@@ -66,7 +67,7 @@ pub fn lock_database(path: &Path, wait: Wait<'_>) -> Result<Db> {
         sleep(RETRY);
         Ok(())
     };
-    let open = |path: &Path| OpenOptions::new().read(true).write(true).open(path);
+    let open = |path: &Path| OpenOptions::new().read(true).write(true).open(links::resolve(path)?);
     match lock::open(path, Mode::Exclusive, open, held) {
         Ok(file) => Db::from_file(file, path).map_err(|fault| into_error(path, fault)),
         Err(LockError::Open(err)) => Err(call_error("open", path, &err)),

@@ -5,7 +5,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use crate::cluster::Cluster;
-use crate::cmd::run_until_signal;
+use crate::cmd::run_writing;
 use crate::context::Context;
 use crate::error::{Error, Exit, Result};
 use crate::go::redact;
@@ -17,7 +17,7 @@ use crate::snapshot::trailer::{self, ChecksumResult, ChecksumVerifier};
 /// Save a snapshot of a member's database to a file
 ///
 /// Verifies the SHA-256 checksum while receiving the snapshot, and atomically replaces FILE. A FILE of - writes to
-/// standard output.
+/// standard output. A FIFO or a device is written to, not replaced.
 #[derive(Debug, clap::Args)]
 #[command(
     override_usage = "etcdctl snapshot save FILE",
@@ -65,8 +65,12 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
             .map(drop);
     }
     let cluster = cx.cluster().await?;
-    let saved = run_until_signal(Box::pin(save(cluster, limit, &target))).await;
+    let saved = run_writing(&target, Box::pin(save(cluster, limit, &target))).await;
     let version = saved.map_err(interrupted)?;
+    if output::is_at(&target) {
+        // The message would become a part of the snapshot.
+        return Ok(());
+    }
     let mut text = b"Snapshot saved at ".to_vec();
     text.extend_from_slice(file.as_encoded_bytes());
     text.push(b'\n');

@@ -16,7 +16,7 @@ use std::path::{Component, Path, PathBuf};
 
 use crate::error::{Error, Result};
 use crate::files::replace::{Call, Replacement};
-use crate::files::{dir, disk};
+use crate::files::{dir, disk, links};
 use crate::go::errno::{call_error, message};
 use crate::go::quote::quote;
 use crate::member::wal;
@@ -180,6 +180,7 @@ fn commit(new: Replacement) -> Result<()> {
 }
 
 fn begin(target: &Path, temporary: PathBuf, parents: &mut Parents) -> Result<Replacement> {
+    links::resolve(dir::parent_of(&temporary)).map_err(|err| call_error("mkdir", target, &err))?;
     parents.create_dir(dir::parent_of(&temporary))?;
     Replacement::dir(target, temporary).map_err(|err| match err.call {
         Call::Lock => Error::failure(format!("another restore is writing {}", err.path.display())),

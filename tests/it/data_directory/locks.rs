@@ -79,7 +79,8 @@ fn concurrent_offline_commands_wait_for_each_other() {
             scope.spawn(|| run("defrag"));
         });
         assert_eq!(storage_version(&data), version);
-        assert!(!data.join("member/snap/db.tmp.defrag").exists());
+        let mut files = data.join("member/snap").read_dir().unwrap().flatten();
+        assert!(!files.any(|file| file.file_name().to_string_lossy().starts_with("db.tmp")));
     }
 }
 

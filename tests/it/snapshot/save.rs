@@ -61,6 +61,12 @@ fn names(folder: &Path) -> Vec<String> {
     names
 }
 
+/// Returns the size of the temporary files in a directory.
+fn partial_bytes(folder: &Path) -> u64 {
+    let parts = names(folder).into_iter().filter(|name| name.contains(".part"));
+    parts.filter_map(|name| folder.join(name).metadata().ok()).map(|part| part.len()).sum()
+}
+
 /// Writes 2 MB, so that the snapshot is sent in many blobs.
 fn fill(etcd: &Etcd) {
     for i in 0..20 {
@@ -236,7 +242,7 @@ fn snapshot_save_retries_if_the_server_is_unavailable() {
 }
 
 #[test]
-fn on_purpose_snapshot_save_gives_up_after_the_dial_timeout() {
+fn on_purpose_snapshot_save_gives_up_after_the_command_timeout() {
     for fake in [
         Fake::snapshot(Snapshot { unavailable: usize::MAX, ..Snapshot::default() }),
         Fake::refusing(),
@@ -244,10 +250,17 @@ fn on_purpose_snapshot_save_gives_up_after_the_dial_timeout() {
     ] {
         let folder = TempDir::new().unwrap();
         let endpoint = fake.endpoint();
-        Run::ours(["--endpoints", &endpoint, "--dial-timeout=500ms", "snapshot", "save", "s.db"])
-            .inside(folder.path())
-            .outcome()
-            .assert_fails(5, "context deadline exceeded");
+        Run::ours([
+            "--endpoints",
+            &endpoint,
+            "--command-timeout=500ms",
+            "snapshot",
+            "save",
+            "s.db",
+        ])
+        .inside(folder.path())
+        .outcome()
+        .assert_fails(5, "context deadline exceeded");
         assert!(names(folder.path()).is_empty());
     }
 }
@@ -296,11 +309,10 @@ fn on_purpose_a_signal_removes_the_partial_file() {
         let snapshot = Snapshot { blobs: cut.clone(), end: End::Hangs, ..Snapshot::default() };
         let fake = Fake::snapshot(snapshot);
         let folder = TempDir::new().unwrap();
-        let part = folder.path().join("s.db.part");
         let run = Run::ours(["--endpoints", &fake.endpoint(), "snapshot", "save", "s.db"]);
         let mut running = run.inside(folder.path()).start();
         let begun = Instant::now();
-        while !part.metadata().is_ok_and(|part| part.len() >= 32 << 10) {
+        while partial_bytes(folder.path()) < 32 << 10 {
             assert!(begun.elapsed() < TIMEOUT, "nothing was written");
             std::thread::sleep(Duration::from_millis(2));
         }
@@ -316,14 +328,13 @@ fn on_purpose_a_concurrent_save_to_the_same_file_fails() {
     let snapshot = Snapshot { blobs: blobs(), end: End::Hangs, ..Snapshot::default() };
     let fake = Fake::snapshot(snapshot);
     let folder = TempDir::new().unwrap();
-    let part = folder.path().join("s.db.part");
     let run = || {
         let args = ["--endpoints", &fake.endpoint(), "snapshot", "save", "s.db"].map(str::to_owned);
         Run::ours(args).inside(folder.path())
     };
     let _first = run().start();
     let begun = Instant::now();
-    while !part.metadata().is_ok_and(|part| part.len() > 64 << 10) {
+    while partial_bytes(folder.path()) <= 64 << 10 {
         assert!(begun.elapsed() < TIMEOUT, "nothing was written");
         std::thread::sleep(Duration::from_millis(2));
     }
@@ -331,7 +342,7 @@ fn on_purpose_a_concurrent_save_to_the_same_file_fails() {
     assert_eq!(second.status, 5, "{second}");
     assert!(second.said().contains("another snapshot is being saved"), "{second}");
     assert_eq!(
-        part.metadata().unwrap().len(),
+        partial_bytes(folder.path()),
         (64 << 10) + 32,
         "the first command's file was changed"
     );

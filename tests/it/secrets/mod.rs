@@ -1,5 +1,8 @@
 //! Passwords, tokens and private keys never appear in any output, even if a command fails or `--debug` is set.
 
+mod outputs;
+mod sizeless;
+
 use std::fs;
 use std::thread::sleep;
 use std::time::Duration;
