@@ -18,8 +18,9 @@ pub fn describe(root: &Command, err: &clap::Error) -> (String, bool) {
     let (flag, value) = (context(ContextKind::InvalidArg), context(ContextKind::InvalidValue));
     let (Some(flag), Some(value)) = (flag, value) else {
         let words = err.to_string();
-        let words = words.trim_start_matches("error: ").lines().next().unwrap_or_default();
-        return (words.to_owned(), false);
+        // The first paragraph has a line for each argument that is missing or in conflict.
+        let lines = words.trim_start_matches("error: ").lines().map(str::trim);
+        return (lines.take_while(|line| !line.is_empty()).collect::<Vec<_>>().join(" "), false);
     };
     let why = std::error::Error::source(err).map(ToString::to_string).unwrap_or_default();
     let long = flag.trim_start_matches('-').split([' ', '=']).next().unwrap_or_default();

@@ -92,11 +92,15 @@ impl<'c> Scope<'c> {
         self.args.iter().copied().find(|arg| arg.get_long().is_some_and(|l| l.as_bytes() == name))
     }
 
-    /// Returns the long flag most similar to an unknown one.
+    /// Returns the long flag most similar to an unknown one, but none that skips a confirmation.
     pub fn closest(&self, token: &[u8]) -> Option<&'c str> {
         let name = token.strip_prefix(b"--")?.split(|&byte| byte == b'=').next()?;
+        let name = str::from_utf8(name).ok()?;
         let known = self.args.iter().filter_map(|arg| arg.get_long());
-        suggest::closest(str::from_utf8(name).ok()?, known)
+        let known = known.filter(|long| !matches!(*long, "yes" | "force"));
+        // `--rev` means `--to-rev`, although `--key` takes fewer edits.
+        let target = known.clone().find(|long| long.strip_prefix("to-") == Some(name));
+        target.or_else(|| suggest::closest(name, known))
     }
 
     fn short(&self, letter: u8) -> Option<&'c Arg> {

@@ -437,3 +437,29 @@ fn unknown_names_cause_a_hint_with_the_closest_match() {
         assert!(outcome.said().contains(&format!("hint: {hint}\n")), "{outcome}");
     }
 }
+
+#[test]
+fn suggestions_never_skip_a_confirmation_and_missing_arguments_are_named() {
+    servers::newest(|etcd| {
+        let run = |line: &str| ours(etcd, &words(line));
+        assert!(run("undo k --rev 2").said().contains("did you mean --to-rev?"));
+        for line in ["del k --yse", "import f --res", "member remove 1 --ye", "migrate --forc"] {
+            let said = run(line).said();
+            assert!(said.contains("unknown flag"), "{said}");
+            assert!(!said.contains("--yes") && !said.contains("--force"), "{said}");
+        }
+        for (line, missing) in [
+            ("history", "<KEY>"),
+            ("undo", "<KEY>"),
+            ("grep", "<PATTERN>"),
+            ("kube get", "<KIND>"),
+            ("context set", "<NAME>"),
+            ("hashkv --keys-only", "--locate"),
+        ] {
+            run(line).assert_fails(
+                if line == "grep" { 2 } else { 1 },
+                &format!("the following required arguments were not provided: {missing}"),
+            );
+        }
+    });
+}
