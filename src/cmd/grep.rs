@@ -11,13 +11,18 @@ use crate::output::{Format, warn};
 use crate::reply::Pair;
 use crate::request::Range;
 use crate::survey::search::{Found, Pattern};
+use crate::survey::selection::Selection;
+
+/// For users of grep(1), where `-n` takes no value.
+const NAMESPACE_HINT: &str =
+    "-n NAME selects a Kubernetes namespace; for line numbers, pass -w jsonl instead";
 
 /// Search the values of keys for a pattern
 ///
 /// Prints the lines that match, each with its key. Kubernetes objects are searched as YAML. PATTERN is a regular
 /// expression.
 ///
-/// The exit status is 0 if something matches, 1 if nothing does, and 2 on errors.
+/// The exit status is 0 if something matches, 1 if nothing does, and 2 on errors or if no key is selected.
 #[derive(Debug, clap::Args)]
 #[command(
     override_usage = "etcdctl grep [flags] PATTERN [PREFIX]",
@@ -75,6 +80,7 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
 async fn search(args: Args, cx: &mut Context) -> Result<bool> {
     let pattern = args.pattern.into_string();
     let pattern = pattern.map_err(|_| Error::failure("the pattern is not valid UTF-8"))?;
+    let resembles_prefix = pattern.starts_with('/');
     let pattern = Pattern::new(&pattern, args.fixed_strings, args.ignore_case)
         .map_err(|why| Error::failure(format!("could not parse the pattern: {why}")))?;
     let print = match (args.keys_only || args.files_with_matches, args.count) {
@@ -89,12 +95,17 @@ async fn search(args: Args, cx: &mut Context) -> Result<bool> {
     let pinned = args.region.open(cx).await?;
     let asked = Range { keys_only: args.keys_only, ..Range::default() };
     let mut selected = pinned.select(&selection, asked);
+    let mut pairs = Vec::new();
+    let mut has_pairs = selected.next(&mut pairs).await?;
+    if !has_pairs && selection != Selection::default() {
+        return Err(nothing_selected(&selection));
+    }
     let columns = print.columns(out.format);
     let single = columns.len() == 1;
     let revision = Value::Number(pinned.revision);
     let mut list = out.list(&Head { columns, fields: vec![("revision", revision)] })?;
-    let (mut pairs, mut printed, mut hidden) = (Vec::new(), 0, 0);
-    while printed < limit && selected.next(&mut pairs).await? {
+    let (mut printed, mut hidden) = (0, 0);
+    while has_pairs {
         let mut items = Vec::new();
         for pair in &pairs {
             let found = if args.keys_only {
@@ -114,14 +125,31 @@ async fn search(args: Args, cx: &mut Context) -> Result<bool> {
         if !items.is_empty() {
             list.items(&items)?;
         }
+        has_pairs = printed < limit && selected.next(&mut pairs).await?;
     }
     list.end(&Vec::new())?;
+    // As in `grep -n default /registry/`.
+    if printed == 0 && resembles_prefix && selection.key.is_empty() && selection.namespace.is_some()
+    {
+        warn(&format!("hint: {NAMESPACE_HINT}"));
+    }
     if hidden > 0 {
         warn(&format!(
             "{hidden} encrypted or damaged values were not searched; --encryption-config FILE decrypts values"
         ));
     }
     Ok(printed > 0)
+}
+
+fn nothing_selected(selection: &Selection) -> Error {
+    match &selection.namespace {
+        Some(namespace) => Error::failure(format!(
+            "nothing to search: no key is selected in the namespace {namespace:?}"
+        ))
+        .hint(NAMESPACE_HINT),
+        None => Error::failure("nothing to search: no key is selected")
+            .hint("check the spelling of the prefix"),
+    }
 }
 
 impl Print {

@@ -9,6 +9,12 @@ use super::content::{Content, Text, is_text};
 pub enum Pattern {
     Text(String),
     Regex(Regex),
+    /// An expression that ignores the case of letters beyond ASCII, which `regex_lite` does not: `folded` is searched in
+    /// text of [`fold_case`]. `exact` is searched too, because folding changes the meaning of ranges and escapes.
+    Caseless {
+        exact: Regex,
+        folded: Regex,
+    },
 }
 
 impl Pattern {
@@ -22,8 +28,15 @@ impl Pattern {
             return Ok(Self::Text(text.to_owned()));
         }
         let expression = if is_plain { escape(text) } else { text.to_owned() };
-        let regex = RegexBuilder::new(&expression).case_insensitive(ignore_case).build();
-        regex.map(Self::Regex).map_err(|err| err.to_string())
+        let build = |text: &str| RegexBuilder::new(text).case_insensitive(ignore_case).build();
+        let exact = build(&expression).map_err(|err| err.to_string())?;
+        if ignore_case
+            && !text.is_ascii()
+            && let Ok(folded) = build(&fold_case(&expression))
+        {
+            return Ok(Self::Caseless { exact, folded });
+        }
+        Ok(Self::Regex(exact))
     }
 
     #[must_use]
@@ -31,8 +44,21 @@ impl Pattern {
         match self {
             Self::Text(wanted) => text.contains(wanted.as_str()),
             Self::Regex(regex) => regex.is_match(text),
+            Self::Caseless { exact, folded } => {
+                exact.is_match(text) || (!text.is_ascii() && folded.is_match(&fold_case(text)))
+            }
         }
     }
+}
+
+/// Converts the letters beyond ASCII to lower case, one for one.
+fn fold_case(text: &str) -> String {
+    let fold = |letter: char| match letter {
+        // Sigma has another form at the end of a word.
+        'ς' => 'σ',
+        _ => letter.to_lowercase().next().filter(|lower| !lower.is_ascii()).unwrap_or(letter),
+    };
+    text.chars().map(fold).collect()
 }
 
 /// The result of searching a value.

@@ -81,3 +81,39 @@ fn kubernetes_objects_are_searched_as_yaml_with_masked_secrets() {
     assert_eq!(found.text(), format!("{secret}:{name}: '***'\n"));
     assert!(search(&format!("-F {value} {secret} --show-secret")).text().contains(value));
 }
+
+#[test]
+fn case_is_ignored_beyond_ascii() {
+    servers::newest(|etcd| {
+        etcd.put(b"k", "müller\nМОСКВА\nοδός\nß\n".as_bytes());
+        for (pattern, line) in [
+            ("MÜLLER", "müller"),
+            ("-F ÜL", "müller"),
+            (r"^\SÜ", "müller"),
+            ("^[а-я]+$", "МОСКВА"),
+            ("ΟΔΌΣ", "οδός"),
+            ("^[À-ÿ]$", "ß"),
+        ] {
+            ours(etcd, &words(&format!("grep -i {pattern}"))).assert_prints(&format!("k:{line}\n"));
+        }
+        assert_eq!(ours(etcd, &words("grep mÜller")).status, 1);
+    });
+}
+
+#[test]
+fn searching_no_key_is_an_error_and_the_namespace_flag_is_explained() {
+    servers::newest(|etcd| {
+        etcd.put(b"/registry/configmaps/shop/a", b"shop\npassword\n");
+        ours(etcd, &words("grep password /regsitry/"))
+            .assert_fails(2, "nothing to search: no key is selected");
+        for (pattern, status) in [("password", 2), ("shop", 1)] {
+            let outcome = ours(etcd, &["grep", "-n", pattern, "/registry/"]);
+            assert!(
+                outcome.status == status && outcome.said().contains("pass -w jsonl instead"),
+                "{outcome}"
+            );
+        }
+        let followed = ours(etcd, &words("grep -w jsonl password /registry/"));
+        assert!(followed.text().contains(r#""line":2"#), "{followed}");
+    });
+}
