@@ -13,6 +13,8 @@ use crate::survey::levels::{Folder, Shape};
 
 /// Default number of names in each folder.
 const LIMIT: usize = 20;
+/// Number of lines that are printed together.
+const BLOCK: usize = 1000;
 
 /// Print keys and prefixes as a tree
 ///
@@ -53,37 +55,43 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
     if dir.names.is_empty() {
         cx.note(&[NONE.to_owned()]);
     }
-    let mut lines = Lines { drawn: out.is_persons(), items: Vec::new() };
+    let (drawn, format) = (out.is_persons(), out.format);
+    let mut list = out.list(&Head { columns: vec![Column::text("NAME")], fields })?;
+    let mut lines = Lines { drawn, items: Vec::new(), print: &mut |items| list.items(items) };
     let mut guides = Vec::new();
     if !selection.key.is_empty() {
-        lines.add(selection.key.clone(), Fields::new());
+        if format == Format::Simple {
+            lines.add(selection.key.clone(), Fields::new())?;
+        }
         guides.push(String::new());
     }
-    lines.below(&dir, selection.key.len(), &guides, 1);
-    // The first line is the prefix. Only `simple` prints it.
-    if out.format != Format::Simple && !guides.is_empty() {
-        lines.items.remove(0);
-    }
-    let mut list = out.list(&Head { columns: vec![Column::text("NAME")], fields })?;
-    list.items(&lines.items)?;
+    lines.below(&dir, selection.key.len(), &guides, 1)?;
+    lines.flush()?;
     list.end(&Fields::new())
 }
 
 /// The lines of a tree.
-struct Lines {
+struct Lines<'p> {
     /// Whether to draw branches, for terminals. Otherwise each level is indented by two spaces.
     drawn: bool,
+    /// The lines that have not been printed.
     items: Vec<Item>,
+    print: &'p mut dyn FnMut(&[Item]) -> Result<()>,
 }
 
-impl Lines {
-    fn add(&mut self, text: Vec<u8>, fields: Fields) {
+impl Lines<'_> {
+    fn add(&mut self, text: Vec<u8>, fields: Fields) -> Result<()> {
         self.items.push(Item { fields, cells: vec![Cell::Key(text.into())] });
+        if self.items.len() < BLOCK { Ok(()) } else { self.flush() }
+    }
+
+    fn flush(&mut self) -> Result<()> {
+        (self.print)(&std::mem::take(&mut self.items))
     }
 
     /// Adds the names of a folder. `start` is the length of the folder's own name, and `guides` has the line segments
     /// to print for each parent.
-    fn below(&mut self, dir: &Folder, start: usize, guides: &[String], depth: i64) {
+    fn below(&mut self, dir: &Folder, start: usize, guides: &[String], depth: i64) -> Result<()> {
         let mut left = dir.names.len() + usize::from(dir.more > 0);
         for name in &dir.names {
             left -= 1;
@@ -103,19 +111,20 @@ impl Lines {
                 }
                 _ => {}
             }
-            self.add(text, fields);
+            self.add(text, fields)?;
             if let Some(below) = shown {
                 let guide = if left == 0 { "    " } else { "│   " };
                 let guides = [guides, &[guide.to_owned()]].concat();
-                self.below(below, name.name.len(), &guides, depth + 1);
+                self.below(below, name.name.len(), &guides, depth + 1)?;
             }
         }
         if dir.more > 0 {
             let mut text = self.branch(guides, true);
             text.extend_from_slice(format!("…  {} more", dir.more).as_bytes());
             let fields = vec![("depth", Value::Number(depth)), ("more", Value::count(dir.more))];
-            self.add(text, fields);
+            self.add(text, fields)?;
         }
+        Ok(())
     }
 
     /// Returns the branch or indentation before a name.
@@ -140,9 +149,9 @@ mod tests {
             let pair = Pair { key: key.into(), ..Pair::default() };
             dir.add(&pair, prefix.len(), shape);
         }
-        let mut lines = Lines { drawn, items: Vec::new() };
+        let mut lines = Lines { drawn, items: Vec::new(), print: &mut |_| Ok(()) };
         let guides = vec![String::new(); usize::from(!prefix.is_empty())];
-        lines.below(&dir, prefix.len(), &guides, 1);
+        lines.below(&dir, prefix.len(), &guides, 1).unwrap();
         let text = |item: &Item| match &item.cells[..] {
             [Cell::Key(text)] => String::from_utf8(text.to_vec()).unwrap(),
             other => panic!("{other:?}"),

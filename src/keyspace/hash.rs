@@ -51,14 +51,21 @@ pub fn hash_compacted(db: &Db, revision: i64, compacted: i64) -> Result<KeySpace
 }
 
 /// Computes the hashes of the records up to every `step`-th revision after `start`, and up to that of `last`, in one pass.
-/// `last` determines which old records are included.
+/// `last` determines which old records are included. After `steps` hashes, only that of `last` follows.
 ///
 /// # Errors
 /// The database is corrupt, or the revision does not exist.
-pub fn running_hashes(db: &Db, last: KeySpaceHash, start: i64, step: i64) -> Result<Vec<u32>> {
+pub fn running_hashes(
+    db: &Db,
+    last: KeySpaceHash,
+    start: i64,
+    step: i64,
+    steps: i64,
+) -> Result<Vec<u32>> {
     let (mut hashes, mut next) = (Vec::new(), start.saturating_add(step));
+    let end = next.saturating_add(step.saturating_mul(steps));
     let whole = hash_records(db, last.revision, last.compacted, &mut |revision, hash| {
-        while next < revision {
+        while next < revision.min(end) {
             hashes.push(hash);
             next = next.saturating_add(step);
         }
@@ -205,7 +212,7 @@ mod tests {
         let (db, _) = database(300);
         let last = hash(&db, 0).unwrap();
         for (start, step) in [(1, 1), (1, 7), (40, 100), (1, 1000)] {
-            let hashes = running_hashes(&db, last, start, step).unwrap();
+            let hashes = running_hashes(&db, last, start, step, 1000).unwrap();
             let revisions = (1..).map(|number| (start + number * step).min(last.revision));
             for (running, revision) in hashes.iter().zip(revisions) {
                 assert_eq!(*running, hash(&db, revision).unwrap().hash, "{revision}");

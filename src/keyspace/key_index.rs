@@ -1,7 +1,7 @@
 //! An index of the latest record of each key, in key order and in bounded memory.
 //!
-//! Keys are stored consecutively in one buffer. If they do not fit, only the first ones in key order are kept, and the
-//! records must be read again for the others.
+//! Keys are stored consecutively in one buffer. When the index is full, the caller either stores it as a sorted run, or
+//! keeps only the first keys in key order, and reads the records again for the others.
 
 use bytes::Bytes;
 
@@ -61,7 +61,7 @@ impl Default for KeyIndex {
 }
 
 impl KeyIndex {
-    fn with_max_bytes(max_bytes: usize) -> Self {
+    pub(super) fn with_max_bytes(max_bytes: usize) -> Self {
         let (bytes, starts, locations) = (Vec::new(), Vec::new(), Vec::new());
         Self { bytes, starts, locations, max_bytes, end: None, overflowed: false }
     }
@@ -87,9 +87,12 @@ impl KeyIndex {
         self.starts.push(start);
         self.locations.push(location);
         buffer::append(&mut self.bytes, key);
-        if self.bytes.len() + self.starts.len() * ENTRY_BYTES > self.max_bytes {
-            self.remove_greater_half();
-        }
+    }
+
+    /// Returns whether the keys take more memory than they may.
+    #[must_use]
+    pub fn is_full(&self) -> bool {
+        self.bytes.len() + self.starts.len() * ENTRY_BYTES > self.max_bytes
     }
 
     fn key(&self, number: u32) -> &[u8] {
@@ -102,7 +105,7 @@ impl KeyIndex {
     }
 
     /// Removes the greater half of the keys. A single key is kept.
-    fn remove_greater_half(&mut self) {
+    pub(super) fn remove_greater_half(&mut self) {
         let mut numbers: Vec<u32> = self.numbers().collect();
         let middle = numbers.len() / 2;
         let (_, &mut middle, _) = numbers
@@ -260,6 +263,9 @@ mod tests {
                 let mut index = KeyIndex::with_max_bytes([usize::MAX, 2000, 50][round % 3]);
                 for (key, location) in unsorted.iter().filter(|(key, _)| **key >= from) {
                     index.add(key, *location);
+                    if index.is_full() {
+                        index.remove_greater_half();
+                    }
                 }
                 let (sorted, rest) = index.sorted().unwrap();
                 keys.extend(sorted.keys(0));

@@ -9,6 +9,7 @@ pub(crate) mod metadata;
 pub(crate) mod range;
 pub mod records;
 pub(crate) mod revision;
+pub(crate) mod runs;
 pub(crate) mod value_sort;
 
 /// The bucket that holds all revisions of all keys.

@@ -1,10 +1,13 @@
 //! Range requests on a database file, with the results that a server would return.
 //!
 //! A pass over the records collects, for each key in the range, the location of its latest record up to the revision.
-//! These records are then read in the order of the results. If the keys do not fit in memory, each pass collects the next
-//! part of them. Source: etcd 3.7.1, `server/etcdserver/txn/range.go`.
+//! These records are then read in the order of the results. If the keys do not fit in memory, they are sorted in a
+//! temporary file. Without space for one, each pass collects the next part of them.
+//!
+//! Source: etcd 3.7.1, `server/etcdserver/txn/range.go`.
 
 use std::cmp::Reverse;
+use std::env::temp_dir;
 use std::rc::Rc;
 
 use super::error::KeySpaceError;
@@ -12,11 +15,14 @@ use super::key_index::{KeyIndex, Location, SortedKeys};
 use super::metadata::{self, Metadata};
 use super::records::{RecordState, classify, key_value, span};
 use super::revision::KeyValue;
+use super::runs::Runs;
 use super::value_sort;
 use crate::bolt::batch;
 use crate::bolt::database::Db;
 use crate::bolt::walk::Bucket;
 use crate::error::{Error, Result};
+use crate::files::temporary;
+use crate::go::errno::call_error;
 use crate::reply::{Header, Pair, Tail};
 use crate::request::{Range, SortOrder, SortTarget, contains};
 
@@ -62,7 +68,7 @@ pub fn range<'d>(
     filter: Filter<'d>,
 ) -> Result<RangeResults<'d>, KeySpaceError> {
     let mut keys = KeyParts::new(db, range, filter)?;
-    let first = keys.next()?.unwrap_or_default();
+    let first = keys.first()?.unwrap_or_default();
     if range.key.is_empty() && keys.to.is_empty() {
         return Err(Error::failure("etcdserver: key is not provided").into());
     }
@@ -112,6 +118,8 @@ struct KeyParts<'d> {
     /// Start of the part of the range that has not been read, or `None` at the end.
     from: Option<Vec<u8>>,
     to: Vec<u8>,
+    /// All keys of the range, if they are in a temporary file.
+    runs: Option<Runs>,
 }
 
 impl<'d> KeyParts<'d> {
@@ -119,26 +127,81 @@ impl<'d> KeyParts<'d> {
         let (from, to) = range.end.clone().bounds(range.key.clone());
         let head = metadata::read_metadata(&mut db.walk())?;
         let (from, revision) = (Some(from), range.revision);
-        Ok(Self { db, head, revision, filter, from, to })
+        Ok(Self { db, head, revision, filter, from, to, runs: None })
+    }
+
+    /// Returns the first keys in ascending order. Stores the others as sorted runs, if possible.
+    fn first(&mut self) -> Result<Option<SortedKeys>, KeySpaceError> {
+        match self.sort_in_one_pass() {
+            // A container may have no writable directory.
+            Err(KeySpaceError::Stop) => self.next(),
+            first => first,
+        }
+    }
+
+    /// Sorts all keys, and returns the first ones. Fails with [`KeySpaceError::Stop`] if runs cannot be stored.
+    fn sort_in_one_pass(&mut self) -> Result<Option<SortedKeys>, KeySpaceError> {
+        let mut runs = None;
+        let last = self.collect(&mut |full| {
+            let runs = match &mut runs {
+                Some(runs) => runs,
+                none => {
+                    none.insert(Runs::new(temporary::create().map_err(|_| KeySpaceError::Stop)?))
+                }
+            };
+            store(std::mem::take(full), runs)
+        })?;
+        let Some(mut runs) = runs else { return self.sort_part(last) };
+        store(last, &mut runs)?;
+        self.runs = Some(runs);
+        self.next()
     }
 
     /// Returns the next keys in ascending order, or `None` at the end.
     fn next(&mut self) -> Result<Option<SortedKeys>, KeySpaceError> {
-        let Some(from) = self.from.take() else { return Ok(None) };
-        let at = if self.revision > 0 { self.revision } else { i64::MAX };
-        let wanted = |key: &[u8]| contains(&from, &self.to, key) && (self.filter)(key);
+        let part = match &mut self.runs {
+            Some(runs) => runs.next_part().map_err(|err| call_error("read", &temp_dir(), &err))?,
+            None if self.from.is_none() => None,
+            None => Some(self.collect(&mut |full| {
+                full.remove_greater_half();
+                Ok(())
+            })?),
+        };
+        part.map_or(Ok(None), |part| self.sort_part(part))
+    }
+
+    fn sort_part(&mut self, part: KeyIndex) -> Result<Option<SortedKeys>, KeySpaceError> {
+        let (sorted, rest) = part.sorted().ok_or_else(too_large)?;
+        self.from = rest;
+        Ok(Some(sorted))
+    }
+
+    /// Collects the keys that have not been read. `make_room` is called whenever the index is full.
+    fn collect(
+        &self,
+        make_room: &mut dyn FnMut(&mut KeyIndex) -> Result<(), KeySpaceError>,
+    ) -> Result<KeyIndex, KeySpaceError> {
         let mut found = KeyIndex::default();
+        let Some(from) = &self.from else { return Ok(found) };
+        let at = if self.revision > 0 { self.revision } else { i64::MAX };
+        let wanted = |key: &[u8]| contains(from, &self.to, key) && (self.filter)(key);
         classify(self.db, &self.head, at, &wanted, &mut |row| {
             if row.state == RecordState::Live {
                 found.add(row.key_value.key, row.location);
             }
-            Ok(())
+            if found.is_full() { make_room(&mut found) } else { Ok(()) }
         })?;
-        let too_large = || Error::failure("a page number or a key is too large");
-        let (sorted, rest) = found.sorted().ok_or_else(too_large)?;
-        self.from = rest;
-        Ok(Some(sorted))
+        Ok(found)
     }
+}
+
+fn store(keys: KeyIndex, runs: &mut Runs) -> Result<(), KeySpaceError> {
+    let (sorted, _) = keys.sorted().ok_or_else(too_large)?;
+    runs.add(&sorted).map_err(|_| KeySpaceError::Stop)
+}
+
+fn too_large() -> Error {
+    Error::failure("a page number or a key is too large")
 }
 
 /// Returns the records that pass the filters, sorted as requested. Sorting by value happens later.
@@ -244,6 +307,10 @@ impl RangeResults<'_> {
             part = self.keys.next()?;
         }
         let count = places.len();
+        if range.order == SortOrder::None && !is_filtered {
+            // Without an order, a server only reads one key more than the limit, and sorts these.
+            places.truncate(self.limit.saturating_add(1));
+        }
         let (db, keys) = (self.keys.db, self.keys.head.keys.as_ref());
         if is_filtered || !matches!(range.target, SortTarget::Key | SortTarget::Value) {
             places = filter_and_sort(db, keys, &places, range)?;

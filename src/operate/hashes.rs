@@ -193,7 +193,7 @@ fn first_difference_of_files(
     loop {
         let step = (length - 1) / most + 1;
         let hashes = |file: &&OfflineDatabase| {
-            with_progress(file, || hash::running_hashes(&file.db, last, equal, step))
+            with_progress(file, || hash::running_hashes(&file.db, last, equal, step, most))
         };
         let hashes = files.iter().map(hashes).collect::<Result<Vec<_>>>()?;
         let differing = |two: &[Vec<u32>]| match two {

@@ -77,14 +77,14 @@ impl Live<'_> {
         if depth > 0 {
             for name in folders {
                 let shape = Shape { depth, ..shape };
-                name.below = Some(Box::pin(self.folder(&name.name, shape, false)).await?);
+                name.below = Some(Box::pin(self.folder(&name.name, shape, false)).await?.into());
             }
         } else if self.counted {
             for some in folders.chunks_mut(MAX_CONCURRENT) {
                 let counts = some.iter().map(|name| self.count(&name.name));
                 let counts = join_all(counts.collect()).await;
                 for (name, keys) in some.iter_mut().zip(counts) {
-                    name.below = Some(Folder::counted(keys?));
+                    name.below = Some(Folder::counted(keys?).into());
                 }
             }
         }

@@ -32,7 +32,7 @@ pub struct Entry {
     /// The full key, or a prefix that ends with the separator.
     pub name: Vec<u8>,
     /// The contents of a folder; `None` for a key.
-    pub below: Option<Folder>,
+    pub below: Option<Box<Folder>>,
     /// The create revision, mod revision and version of a key. Zeros if they were not requested.
     pub revisions: [i64; 3],
 }
@@ -58,7 +58,7 @@ impl Entry {
 
     #[must_use]
     pub fn of_folder(name: Vec<u8>) -> Self {
-        Self { name, below: Some(Folder::default()), revisions: [0; 3] }
+        Self { name, below: Some(Box::default()), revisions: [0; 3] }
     }
 
     fn is(&self, name: &[u8], folder: bool) -> bool {
@@ -88,6 +88,10 @@ impl Folder {
                     self.last = Some((name.to_vec(), folder));
                 }
                 return;
+            }
+            if self.names.is_empty() {
+                // Many folders of a deep tree have a single name.
+                self.names.reserve_exact(1);
             }
             self.names.push(if folder {
                 Entry::of_folder(name.to_vec())

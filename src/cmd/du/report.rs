@@ -72,7 +72,7 @@ impl Report {
         let mut list = out.list(&self.head())?;
         let largest = groups.iter().map(|group| self.size(&group.usage)).max().unwrap_or(0);
         let mut items = Vec::new();
-        if with_total || self.asked_depth == 0 {
+        if with_total || depth == 0 {
             let name = match self.by {
                 By::Prefix { .. } => self.prefix.clone(),
                 By::Kind { .. } | By::Namespace { .. } => Vec::new(),
@@ -87,7 +87,13 @@ impl Report {
         }
         list.items(&items)?;
         list.end(&self.whole())?;
-        Ok(self.notes(&total, depth))
+        if depth < self.asked_depth.min(64) {
+            // A script must notice that the result is incomplete.
+            output::warn(&format!(
+                "there are too many groups below level {depth}, so this is --depth {depth}: pass a longer PREFIX to see more"
+            ));
+        }
+        Ok(self.notes(&total))
     }
 
     fn size(&self, usage: &Usage) -> u64 {
@@ -201,13 +207,8 @@ impl Report {
         }
     }
 
-    fn notes(&self, total: &Usage, depth: usize) -> Vec<String> {
+    fn notes(&self, total: &Usage) -> Vec<String> {
         let mut notes = Vec::new();
-        if depth < self.asked_depth.min(64) {
-            notes.push(format!(
-                "hint: there are too many groups below level {depth}; pass a longer PREFIX to see more"
-            ));
-        }
         if total.keys == 0 && total.history_rows == 0 {
             notes.push(NONE.to_owned());
         }
