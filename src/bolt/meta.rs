@@ -11,6 +11,8 @@ use super::page::HEADER_BYTES;
 
 /// Length of the meta structure, which follows the page header.
 const META_BYTES: usize = 64;
+/// Offset in bytes of the transaction ID in the meta structure.
+const TXID_OFFSET: usize = 48;
 const MAGIC: u32 = 0xED0C_DAED;
 const VERSION: u32 = 2;
 const FLAG: u16 = 0x04;
@@ -29,6 +31,15 @@ pub struct Meta {
     /// The first page that was never allocated.
     pub high_water_mark: u64,
     pub txid: u64,
+}
+
+/// A meta page that is not valid.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DamagedMeta {
+    /// Offset in bytes in the file.
+    pub offset: u64,
+    /// Whether it still has the ID of the transaction after the current one. Without that, its age is unknown.
+    pub is_newer: bool,
 }
 
 impl Meta {
@@ -53,6 +64,18 @@ impl Meta {
         Ok(first.into_iter().chain(second).max_by_key(|meta| meta.txid))
     }
 
+    /// Returns the other meta page of the file, if it is damaged.
+    #[must_use]
+    pub fn damaged_sibling(&self, file: &File) -> Option<DamagedMeta> {
+        [0, u64::from(self.page_size)].into_iter().find_map(|offset| {
+            let mut page = [0; HEADER_BYTES + META_BYTES];
+            file.read_exact_at(&mut page, offset).ok()?;
+            let txid = u64::from_le_bytes(*page.get(HEADER_BYTES + TXID_OFFSET..)?.first_chunk()?);
+            let is_newer = self.txid.checked_add(1) == Some(txid);
+            Self::decode(&page).is_none().then_some(DamagedMeta { offset, is_newer })
+        })
+    }
+
     fn read(file: &File, offset: u64) -> io::Result<Option<Self>> {
         let mut page = [0; HEADER_BYTES + META_BYTES];
         match file.read_exact_at(&mut page, offset) {
@@ -72,7 +95,7 @@ impl Meta {
             root: long(16)?,
             freelist: long(32)?,
             high_water_mark: long(40)?,
-            txid: long(48)?,
+            txid: long(TXID_OFFSET)?,
         };
         let valid = number(0)? == MAGIC
             && number(4)? == VERSION

@@ -8,6 +8,7 @@ use crate::cmd::block_on;
 use crate::cmd::endpoint::compare;
 use crate::context::Context;
 use crate::error::{Error, Result};
+use crate::member::losses;
 use crate::output::Format;
 use crate::progress::Progress;
 use crate::reply::{Fact, Reply};
@@ -49,8 +50,10 @@ pub fn run(args: &Args, cx: &mut Context) -> Result<()> {
         return Err(Error::failure(words));
     };
     cx.set_offline_output(&Format::FOR_FACTS)?;
-    let progress = |bytes| Progress::of_bytes("hashkv", bytes);
-    let hash = hash::of_file(Path::new(file), args.rev, progress)?;
+    let hash = hash::of_file(Path::new(file), args.rev, |db, bytes| {
+        losses::warn(db);
+        Progress::of_bytes("hashkv", bytes)
+    })?;
     cx.print(&Reply::File(vec![
         Fact::number("hash", "Hash", "HASH", hash.hash.into()),
         Fact::number("hashRevision", "Hash revision", "HASH REVISION", hash.revision),

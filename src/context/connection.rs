@@ -54,13 +54,9 @@ impl Context {
     /// Opens a snapshot file, an export or a data directory. With `partial`, an export may be truncated.
     pub fn file(&mut self, path: &Path, partial: bool) -> Result<OfflineDatabase> {
         let opened = OfflineDatabase::open(path, partial)?;
-        if opened.missing_entries > 0 {
+        for warning in &opened.warnings {
             // Printed once, because a command may open the same file twice.
-            self.warn_once(&format!(
-                "{}: {} entries of the log are not in the database: the newest changes may be missing",
-                path.display(),
-                opened.missing_entries
-            ));
+            self.warn_once(warning);
         }
         Ok(opened)
     }

@@ -51,6 +51,7 @@ pub struct Metadata {
     pub term: u64,
     pub consistent_index: u64,
     pub members: Vec<u64>,
+    pub has_removed_members: bool,
 }
 
 /// Reads the small buckets.
@@ -79,6 +80,10 @@ pub fn read_metadata(walk: &mut Walk<'_>) -> Result<Metadata, KeySpaceError> {
             b"members" => walk.elements::<KeySpaceError>(&bucket, &mut |row| {
                 let id = std::str::from_utf8(row.key).ok();
                 head.members.extend(id.and_then(|id| u64::from_str_radix(id, 16).ok()));
+                Ok(())
+            })?,
+            b"members_removed" => walk.elements::<KeySpaceError>(&bucket, &mut |_| {
+                head.has_removed_members = true;
                 Ok(())
             })?,
             _ => {}

@@ -115,7 +115,8 @@ pub fn classify(
                 return Ok(());
             }
             let stored = key_value(row)?;
-            if !selected(stored.key) {
+            // A record without a key only marks a revision, as after `--bump-revision`.
+            if stored.key.is_empty() || !selected(stored.key) {
                 return Ok(());
             }
             // A compaction leaves one record of each key. The first version of a key follows a tombstone, if anything.

@@ -10,7 +10,8 @@ use crate::varint::read_strict as varint;
 
 const REVISION_BYTES: usize = 17;
 const TOMBSTONE_BYTES: usize = 18;
-const TOMBSTONE: u8 = b't';
+/// Follows the revision in the key of a tombstone.
+pub const TOMBSTONE: u8 = b't';
 const SEPARATOR: u8 = b'_';
 
 /// A revision: the transaction (`main`) and the position in it (`sub`).

@@ -11,6 +11,7 @@ use crate::files::links;
 use crate::files::lock::{self, LockError, Mode};
 use crate::go::errno::call_error;
 use crate::keyspace::error::into_error;
+use crate::snapshot::status::meta_damage;
 use crate::terminal;
 
 /// Interval at which bbolt retries to lock a file.
@@ -26,6 +27,14 @@ pub fn database(data_dir: &Path) -> PathBuf {
 #[must_use]
 pub fn log(data_dir: &Path) -> PathBuf {
     data_dir.join("member").join("wal")
+}
+
+/// Returns the WAL that belongs to a database, if the database or the target of its link is in a data directory.
+#[must_use]
+pub fn log_beside(database: &Path) -> Option<PathBuf> {
+    let paths = [std::path::absolute(database), database.canonicalize()];
+    let paths = paths.into_iter().flatten().filter(|path| path.ends_with("snap/db"));
+    paths.filter_map(|path| Some(path.parent()?.with_file_name("wal"))).find(|log| log.is_dir())
 }
 
 /// How to wait for a database that another process has locked.
@@ -69,7 +78,13 @@ pub fn lock_database(path: &Path, wait: Wait<'_>) -> Result<Db> {
     };
     let open = |path: &Path| OpenOptions::new().read(true).write(true).open(links::resolve(path)?);
     match lock::open(path, Mode::Exclusive, open, held) {
-        Ok(file) => Db::from_file(file, path).map_err(|fault| into_error(path, fault)),
+        Ok(file) => {
+            let db = Db::from_file(file, path).map_err(|fault| into_error(path, fault))?;
+            if let Some(damage) = meta_damage(&db) {
+                terminal::eprint_line(&damage);
+            }
+            Ok(db)
+        }
         Err(LockError::Open(err)) => Err(call_error("open", path, &err)),
         Err(LockError::Unavailable(_, err)) => Err(call_error("lock", path, &err)),
         Err(LockError::Held(error)) => Err(error),

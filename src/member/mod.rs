@@ -3,6 +3,7 @@
 pub mod defrag;
 pub(crate) mod directory;
 pub(crate) mod log;
+pub(crate) mod losses;
 pub mod migrate;
 pub mod open;
 pub mod raft;

@@ -3,7 +3,6 @@
 use std::collections::HashMap;
 use std::fs::File;
 use std::io::{BufReader, Read};
-use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::rc::Rc;
 use std::sync::OnceLock;
@@ -12,13 +11,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 
 use super::directory;
+use super::losses::{self, Inspection};
 use super::raft::Metadata;
-use super::wal::{Records, WalItem};
 use crate::bolt::database::Db;
 use crate::error::{Error, Result};
 use crate::export::{self, Converted};
-use crate::files::temporary;
-use crate::go::errno::call_error;
 use crate::keyspace::error::{KeySpaceError, into_error};
 use crate::keyspace::history::{self, Past};
 use crate::keyspace::history_size::{self, Found};
@@ -26,10 +23,8 @@ use crate::keyspace::metadata::{self, RevisionRange};
 use crate::keyspace::range::{self, Filter, RangeResults};
 use crate::keyspace::records::{self, ClassifiedRecord};
 use crate::request::{History, Range};
+use crate::snapshot::stream::{self, Stream};
 use crate::snapshot::{open, status, subset};
-
-/// Number of bytes that suffice to distinguish an export from a database.
-const HEAD_BYTES: usize = 64;
 
 /// A database that is not in use by a server.
 pub struct OfflineDatabase {
@@ -37,8 +32,8 @@ pub struct OfflineDatabase {
     pub db: Db,
     /// Cluster ID and member ID from the WAL, if there is one.
     identity: Option<Metadata>,
-    /// The number of committed WAL entries that have not been applied to the database.
-    pub missing_entries: u64,
+    /// The reasons why the newest changes may be missing.
+    pub warnings: Vec<String>,
     /// The checksum at the end of the file has been verified.
     verified: AtomicBool,
     /// Whether the file has the history of its keys. An export has only one revision.
@@ -48,57 +43,40 @@ pub struct OfflineDatabase {
 }
 
 impl OfflineDatabase {
-    /// Opens a snapshot file, an export or a data directory. With `partial`, an export may be truncated.
+    /// Opens a snapshot file, an export or a data directory. A file may be a pipe, or compressed with gzip. With
+    /// `partial`, an export may be truncated.
     ///
     /// # Errors
     /// The path does not exist, is not a database, is corrupt, or is in use by a server.
     pub fn open(path: &Path, partial: bool) -> Result<Self> {
-        if !path.is_dir() {
-            let mut head = [0; HEAD_BYTES];
-            // Errors are reported when the file is opened as a database.
-            let file = File::open(path).ok().filter(|file| file.read_at(&mut head, 0).is_ok());
-            return match file.filter(|_| export::is_export(&head)) {
-                Some(file) => Self::of_export(file, path, partial),
-                None => Ok(Self::new(open::open(path)?, None, 0)),
-            };
+        if path.is_dir() {
+            return Ok(Self::new(open::open(&directory::database(path))?));
         }
-        let db = open::open(&directory::database(path))?;
-        let mut walk = db.walk();
-        let applied = metadata::read_metadata(&mut walk)
-            .map_err(|fault| fault.into_error(&db))?
-            .consistent_index;
-        let (mut identity, mut last) = (None, applied);
-        let log = directory::log(path);
-        if log.is_dir() {
-            for item in read(&log)? {
-                match item {
-                    Ok(WalItem::Metadata(metadata)) => identity = Some(metadata),
-                    Ok(WalItem::Entry(entry)) => last = entry.index.unwrap_or_default(),
-                    Ok(_) => {}
-                    // A corrupt WAL is no error: its entries are only counted.
-                    Err(_) => break,
-                }
+        match File::open(path) {
+            Ok(file) if stream::is_stream(&file) || export::is_export(&stream::head_of(&file)) => {
+                Self::read(file, path, partial)
             }
+            // Errors are reported when the file is opened as a database.
+            _ => Ok(Self::new(open::open(path)?)),
         }
-        Ok(Self::new(db, identity, last.saturating_sub(applied)))
+    }
+
+    /// Returns whether a path is that of a valid snapshot, export or data directory. Does not read from pipes.
+    #[must_use]
+    pub fn is_at(path: &Path) -> bool {
+        directory::database(path).is_file() || (path.is_file() && Self::open(path, false).is_ok())
     }
 
     /// Reads a snapshot or an export, such as standard input, into a temporary file.
     ///
     /// # Errors
     /// See [`OfflineDatabase::open`]; there is no space for the file.
-    pub fn read(mut input: impl Read, name: &Path, partial: bool) -> Result<Self> {
-        let mut head = Vec::new();
-        let read = input.by_ref().take(HEAD_BYTES as u64).read_to_end(&mut head);
-        read.map_err(|err| call_error("read", name, &err))?;
-        let is_export = export::is_export(&head);
-        let mut input = std::io::Cursor::new(head).chain(input);
-        if is_export {
+    pub fn read(input: impl Read, name: &Path, partial: bool) -> Result<Self> {
+        let input = Stream::new(input, partial).map_err(|err| open::stream_error(name, &err))?;
+        if export::is_export(input.head()) {
             return Self::of_export(input, name, partial);
         }
-        let mut file = temporary::create()?;
-        std::io::copy(&mut input, &mut file).map_err(|err| temporary::write_error(&err))?;
-        Self::of_snapshot(file, name)
+        Ok(Self::new(open::read(input, name)?))
     }
 
     fn of_export(input: impl Read, name: &Path, partial: bool) -> Result<Self> {
@@ -116,13 +94,14 @@ impl OfflineDatabase {
     /// # Errors
     /// The file is not a database, or is corrupt.
     pub fn of_snapshot(file: File, name: &Path) -> Result<Self> {
-        Ok(Self::new(Db::from_file(file, name).map_err(|fault| into_error(name, fault))?, None, 0))
+        Ok(Self::new(Db::from_file(file, name).map_err(|fault| into_error(name, fault))?))
     }
 
-    fn new(db: Db, identity: Option<Metadata>, missing: u64) -> Self {
+    fn new(db: Db) -> Self {
+        let Inspection { identity, warnings } = losses::inspect(&db);
         let verified = AtomicBool::default();
         let leases = OnceLock::new();
-        Self { db, identity, missing_entries: missing, verified, has_history: true, leases }
+        Self { db, identity, warnings, verified, has_history: true, leases }
     }
 
     /// Executes a range request. The first one also verifies the checksum at the end of the file, if there is one.
@@ -145,7 +124,7 @@ impl OfflineDatabase {
         let read =
             || range::range(&self.db, range, filter).map_err(|fault| fault.into_error(&self.db));
         let mut pieces = self.with_checksum(read)?;
-        pieces.header.cluster_id = self.cluster_id(pieces.members());
+        pieces.header.cluster_id = self.cluster()?;
         pieces.header.member_id = self.member_id(pieces.members());
         Ok(pieces)
     }
@@ -158,7 +137,7 @@ impl OfflineDatabase {
         self.check_history()?;
         let read = || history::past(&self.db, request).map_err(|fault| fault.into_error(&self.db));
         let mut past = self.with_checksum(read)?;
-        past.header.cluster_id = self.cluster_id(&past.members);
+        past.header.cluster_id = self.cluster()?;
         past.header.member_id = self.member_id(&past.members);
         Ok(past)
     }
@@ -221,18 +200,24 @@ impl OfflineDatabase {
         })
     }
 
-    /// Returns the ID of the cluster, which follows from the IDs of its first members unless the WAL has it.
+    /// Returns the ID of the cluster, or 0 if it is unknown.
+    ///
+    /// A database does not store it. It is a hash of the first members, which cannot be told from those that were added
+    /// later, unless the cluster never had another.
     ///
     /// # Errors
     /// The database is corrupt.
     pub fn cluster(&self) -> Result<u64> {
-        let metadata = metadata::read_metadata(&mut self.db.walk());
-        let members = metadata.map_err(|fault| fault.into_error(&self.db))?.members;
-        Ok(if members.is_empty() && self.identity.is_none() {
-            0
-        } else {
-            self.cluster_id(&members)
-        })
+        if let Some(id) = self.identity.as_ref().and_then(|identity| identity.cluster) {
+            return Ok(id);
+        }
+        let head = metadata::read_metadata(&mut self.db.walk());
+        let head = head.map_err(|fault| fault.into_error(&self.db))?;
+        let ([only], false) = (head.members.as_slice(), head.has_removed_members) else {
+            return Ok(0);
+        };
+        let hash = digest(&SHA1_FOR_LEGACY_USE_ONLY, &only.to_be_bytes());
+        Ok(hash.as_ref().first_chunk().map_or(0, |id| u64::from_be_bytes(*id)))
     }
 
     /// Returns the TTL in seconds that a lease was granted with, or `None` if it does not exist.
@@ -292,25 +277,9 @@ impl OfflineDatabase {
         done
     }
 
-    /// Returns the cluster ID from the WAL, or computes it from the current members.
-    fn cluster_id(&self, members: &[u64]) -> u64 {
-        if let Some(id) = self.identity.as_ref().and_then(|identity| identity.cluster) {
-            return id;
-        }
-        let mut members = members.to_vec();
-        members.sort_unstable();
-        let bytes: Vec<u8> = members.iter().flat_map(|id| id.to_be_bytes()).collect();
-        let hash = digest(&SHA1_FOR_LEGACY_USE_ONLY, &bytes);
-        hash.as_ref().first_chunk().map_or(0, |id| u64::from_be_bytes(*id))
-    }
-
     /// Returns the member ID from the WAL, or that of the only member, or 0.
     fn member_id(&self, members: &[u64]) -> u64 {
         let known = self.identity.as_ref().and_then(|identity| identity.node);
         known.or(if let [only] = members { Some(*only) } else { None }).unwrap_or_default()
     }
-}
-
-fn read(log: &Path) -> Result<Records> {
-    Records::open(log).map_err(|err| Error::failure(err.to_string()))
 }

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use super::open::open;
 use super::trailer;
+use crate::bolt::database::Db;
 use crate::error::Result;
 use crate::keyspace::hash::{KeySpaceHash, hash, passes};
 use crate::progress::Progress;
@@ -11,20 +12,20 @@ use crate::progress::Progress;
 /// Computes the hash of the key space in a file at `revision`, or the latest one if it is 0. An empty file counts as a new database, as in
 /// bbolt.
 ///
-/// `progress` gets the number of bytes that are read at most.
+/// `begin` gets the open database, and the number of bytes that are read at most.
 ///
 /// # Errors
 /// The file is not a database, is corrupt, or the revision does not exist.
 pub fn of_file(
     path: &Path,
     revision: i64,
-    progress: impl FnOnce(u64) -> Progress,
+    begin: impl FnOnce(&Db, u64) -> Progress,
 ) -> Result<KeySpaceHash> {
     if path.metadata().is_ok_and(|file| file.is_file() && file.len() == 0) {
         return KeySpaceHash::empty(revision);
     }
     let db = open(path)?;
     trailer::warn(&db);
-    let progress = progress(db.used_bytes().saturating_mul(passes(&db)));
+    let progress = begin(&db, db.used_bytes().saturating_mul(passes(&db)));
     progress.follow(|| db.visited(), || hash(&db, revision))
 }

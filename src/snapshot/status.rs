@@ -8,6 +8,7 @@ use std::thread;
 use super::trailer::{self, ChecksumResult, ChecksumVerifier, Trailer};
 use crate::bolt::database::Db;
 use crate::bolt::error::BoltError as Damage;
+use crate::bolt::meta::DamagedMeta;
 use crate::error::{Error, Result};
 use crate::files::buffer::Buffer;
 use crate::key_hash::{self, HashedKeys};
@@ -59,6 +60,19 @@ pub fn verify(db: &Db) -> Result<bool> {
     let (found, hash) = run_with_hash(db, || read(db).map_err(|fault| fault.into_error(db)));
     found?;
     hash.map(|()| has_checksum)
+}
+
+/// Describes a damaged meta page. The other one is read instead, so that the last transaction may be lost.
+#[must_use]
+pub fn meta_damage(db: &Db) -> Option<String> {
+    let DamagedMeta { offset, is_newer } = db.meta.damaged_sibling(&db.file)?;
+    let (path, txid) = (db.path.display(), db.meta.txid);
+    let other = if is_newer {
+        "the meta page of a newer one is damaged, and its changes are missing"
+    } else {
+        "the other meta page is damaged, and may be that of a newer one"
+    };
+    Some(format!("{path}: corrupt at byte {offset}: transaction {txid} is read; {other}"))
 }
 
 /// Returns whether the file ends with a checksum.

@@ -1,7 +1,8 @@
 //! Writes a snapshot that has only some of the keys, without their history.
 //!
 //! Each record keeps its revision. Revisions before that of the snapshot are marked as compacted, so servers do not
-//! expect their records.
+//! expect their records. If no record is left at the revision of the snapshot, it gets a tombstone without a key,
+//! because etcdutl takes the revision from the last record, in `snapshot status` and for `--bump-revision`.
 
 use std::fs::File;
 use std::io;
@@ -16,13 +17,14 @@ use crate::files::disk;
 use crate::keyspace::error::KeySpaceError;
 use crate::keyspace::metadata::read_metadata;
 use crate::keyspace::records::{self, RecordState};
-use crate::keyspace::revision::Revision;
+use crate::keyspace::revision::{Revision, TOMBSTONE};
 
 /// Size in bytes of the buffer for hashing.
 const HASH_BUFFER_BYTES: usize = 64 << 10;
 
 /// Buckets that are copied. Users and roles may permit more than the keys that are left, so these buckets are emptied.
-const COPIED: [&[u8]; 5] = [b"alarm", b"cluster", b"members", b"members_removed", b"meta"];
+/// So is that of the alarms: they are about the old database, and would make the new cluster refuse writes.
+const COPIED: [&[u8]; 4] = [b"cluster", b"members", b"members_removed", b"meta"];
 
 /// The size of a snapshot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -64,13 +66,18 @@ pub fn write(
     for bucket in walk.buckets()? {
         let mut copy = writer.bucket(&bucket.name);
         match bucket.name.as_slice() {
-            b"key" => walk.elements::<KeySpaceError>(&bucket, &mut |row| {
-                let (revision, _) = records::revision(row)?;
-                if next.next_if(|next| **next == revision).is_some() {
-                    copy.put(row.key, row.value).map_err(failed)?;
+            b"key" => {
+                walk.elements::<KeySpaceError>(&bucket, &mut |row| {
+                    let (revision, _) = records::revision(row)?;
+                    if next.next_if(|next| **next == revision).is_some() {
+                        copy.put(row.key, row.value).map_err(failed)?;
+                    }
+                    Ok(())
+                })?;
+                if chosen.last().map_or(1, |last| last.main) < revision {
+                    copy.put(&[&compacted[..], &[TOMBSTONE]].concat(), &[]).map_err(failed)?;
                 }
-                Ok(())
-            })?,
+            }
             b"lease" => walk.elements::<KeySpaceError>(&bucket, &mut |row| {
                 let id = row.key.first_chunk().map(|id| i64::from_be_bytes(*id));
                 if id.is_some_and(|id| leases.binary_search(&id).is_ok()) {

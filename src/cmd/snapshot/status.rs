@@ -6,6 +6,7 @@ use std::path::Path;
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::go::size;
+use crate::member::losses;
 use crate::output::{self, Format};
 use crate::progress::Progress;
 use crate::reply::{Fact, Reply};
@@ -58,6 +59,7 @@ pub fn run(args: &Args, cx: &mut Context) -> Result<()> {
     let progress = Progress::of_bytes("snapshot status", db.used_bytes());
     let status = progress.follow(|| db.visited(), || status::status(&db))?;
     trailer::warn(&db);
+    losses::warn(&db);
     let number = |count: u64| i64::try_from(count).unwrap_or(i64::MAX);
     let bytes = number(status.total_size);
     cx.print(&Reply::File(vec![
@@ -78,6 +80,11 @@ pub fn verify(args: &VerifyArgs) -> Result<()> {
     let db = open::open(Path::new(file))?;
     let progress = Progress::of_bytes("snapshot verify", db.used_bytes());
     let has_checksum = progress.follow(|| db.visited(), || status::verify(&db))?;
+    if let Some(damage) = status::meta_damage(&db) {
+        return Err(Error::failure(damage)
+            .caused_by("the pages and records of the transaction that is read are intact"));
+    }
+    losses::warn(&db);
     if has_checksum {
         return output::print_text("OK\n");
     }

@@ -18,33 +18,39 @@ use crate::files::disk;
 use crate::files::write_behind::{BUFFER_BYTES, WriteBehind};
 use crate::go::errno::call_error;
 use crate::keyspace::error::{KeySpaceError, into_error};
+use crate::keyspace::metadata::read_metadata;
 use crate::keyspace::revision::Revision;
-use crate::member::Observer;
 use crate::member::log::{self, Value};
-use crate::snapshot::archive::ArchiveFormat;
+use crate::member::{Observer, losses};
+use crate::snapshot::foreign::ForeignFormat;
+use crate::snapshot::open::{open_locked, stream_error};
+use crate::snapshot::stream::{self, Stream};
 use crate::snapshot::trailer::{self, ChecksumResult, ChecksumVerifier, Trailer};
 
-/// Opens a snapshot. Fails before anything is copied if the file cannot be a snapshot.
+const MISSING_CHECKSUM: &str = "snapshot missing hash but --skip-hash-check=false";
+
+/// Opens a snapshot. Fails before anything is copied if the file cannot be a snapshot, or belongs to a running member.
 pub fn open(path: &Path, skip_hash_check: bool) -> Result<File> {
     let file = File::open(path).map_err(|err| call_error("open", path, &err))?;
     let metadata = file.metadata().map_err(|err| call_error("stat", path, &err))?;
-    if metadata.is_file() && metadata.len() < trailer::CHECKSUM_BYTES as u64 {
-        let words = format!("seek {}: invalid argument", path.display());
-        return Err(
-            Error::failure(words).caused_by(format!("{} is not a snapshot", path.display()))
-        );
+    if !metadata.is_file() || stream::is_stream(&file) || trailer::has_checksum(metadata.len()) {
+        return Ok(file);
     }
-    if metadata.is_file() && !skip_hash_check && !trailer::has_checksum(metadata.len()) {
-        return Err(missing_checksum(&file, path));
+    if metadata.len() < trailer::CHECKSUM_BYTES as u64 {
+        let error = Error::failure(format!("seek {}: invalid argument", path.display()));
+        return Err(match ForeignFormat::detect(&file) {
+            Some(format) => format.add_to(path, error),
+            None => error.caused_by(format!("{} is not a snapshot", path.display())),
+        });
     }
-    Ok(file)
+    if skip_hash_check { open_locked(path) } else { Err(missing_checksum(&file, path)) }
 }
 
 /// Explains why a file has no checksum. Suggests `--skip-hash-check` only for an intact database that never had one.
 fn missing_checksum(file: &File, path: &Path) -> Error {
-    let error = Error::failure("snapshot missing hash but --skip-hash-check=false");
-    if let Some(packing) = ArchiveFormat::detect(file) {
-        return packing.add_to(path, error);
+    let error = Error::failure(MISSING_CHECKSUM);
+    if let Some(format) = ForeignFormat::detect(file) {
+        return format.add_to(path, error);
     }
     let db = file.try_clone().map_err(Damage::Io).and_then(|file| Db::from_file(file, path));
     let trailer = db.and_then(|db| db.check_length().map(|()| Trailer::read(&db)));
@@ -63,7 +69,7 @@ const CHANGED_HINT: &str =
     "the file was modified or truncated after it was saved: take another snapshot";
 
 /// Copies a snapshot without the checksum at its end, and verifies the checksum. File systems that support it (XFS, btrfs)
-/// share the blocks of both files until one of them is changed.
+/// share the blocks of both files until one of them is changed. A compressed snapshot is decompressed on the way.
 pub fn copy(
     mut source: File,
     from: &Path,
@@ -79,15 +85,29 @@ pub fn copy(
         .open(to)
         .map_err(|err| call_error("open", to, &err))?;
     let size = source.metadata().map_or(0, |metadata| metadata.len());
-    observer.begin(size);
+    let is_stream = stream::is_stream(&source);
+    // The size of the contents is unknown until they are decompressed.
+    observer.begin(if is_stream { 0 } else { size });
     let mut check = ChecksumVerifier::default();
     let mut copied = 0;
     let unwritten = |err: io::Error| call_error("write", to, &err);
-    let mut behind = if ioctl_ficlone(&target, &source).is_ok() {
+    let mut behind = if !is_stream && ioctl_ficlone(&target, &source).is_ok() {
         source = target.try_clone().map_err(unwritten)?;
         None
     } else {
         Some(target.try_clone().and_then(WriteBehind::new).map_err(unwritten)?)
+    };
+    let unread = |err: io::Error| {
+        if skip_hash_check {
+            stream_error(from, &err)
+        } else {
+            stream::read_error(from, &err, MISSING_CHECKSUM)
+        }
+    };
+    let mut source: Box<dyn Read> = if is_stream {
+        Box::new(Stream::new(source, false).map_err(unread)?)
+    } else {
+        Box::new(source)
     };
     let mut piece = Buffer::default();
     loop {
@@ -98,7 +118,7 @@ pub fn copy(
             Ok(0) => break,
             Ok(read) => read,
             Err(err) if err.kind() == io::ErrorKind::Interrupted => continue,
-            Err(err) => return Err(call_error("read", from, &err)),
+            Err(err) => return Err(unread(err)),
         };
         piece.truncate(read);
         if !skip_hash_check {
@@ -117,8 +137,8 @@ pub fn copy(
             ChecksumResult::Missing { .. } => return Err(missing_checksum(&target, from)),
             ChecksumResult::Mismatch { expected, got } => {
                 let error = trailer::mismatch_error(&expected, &got);
-                return Err(match ArchiveFormat::detect(&target) {
-                    Some(packing) => packing.add_to(from, error),
+                return Err(match ForeignFormat::detect(&target) {
+                    Some(format) => format.add_to(from, error),
                     None => error.hint(CHANGED_HINT),
                 });
             }
@@ -138,14 +158,15 @@ pub fn replace_members(
     peers: &Peers,
     bump: Option<u64>,
 ) -> Result<()> {
-    let packing = ArchiveFormat::detect(&file);
+    let format = ForeignFormat::detect(&file);
     let changed = Db::from_file(file, snapshot).map_err(KeySpaceError::from).and_then(|db| {
         trailer::warn(&db);
+        losses::warn(&db);
         change(&db, peers, bump)
     });
     // An error in the copy is an error in the snapshot.
-    changed.map_err(|fault| match (into_error(snapshot, fault), packing) {
-        (error, Some(packing)) => packing.add_to(snapshot, error),
+    changed.map_err(|fault| match (into_error(snapshot, fault), format) {
+        (error, Some(format)) => format.add_to(snapshot, error),
         (error, None) => error,
     })
 }
@@ -167,7 +188,7 @@ fn change(db: &Db, peers: &Peers, bump: Option<u64>) -> Result<(), KeySpaceError
     meta.insert(b"consistent_index".into(), commit.to_be_bytes().into());
     meta.insert(b"term".into(), TERM.to_be_bytes().into());
     if let Some(bump) = bump {
-        let revision = bumped_revision(&edit, bump)?;
+        let revision = bumped_revision(db, &edit, bump)?;
         let row = Revision { main: revision, sub: 0 }.encode();
         edit.append("key", &row, &[])?;
         meta.insert(b"scheduledCompactRev".into(), row.into());
@@ -177,11 +198,13 @@ fn change(db: &Db, peers: &Peers, bump: Option<u64>) -> Result<(), KeySpaceError
 }
 
 /// Returns the last revision, increased by `by`.
-fn bumped_revision(edit: &Edit<'_>, by: u64) -> Result<i64, KeySpaceError> {
+fn bumped_revision(db: &Db, edit: &Edit<'_>, by: u64) -> Result<i64, KeySpaceError> {
     let last = match edit.last_key("key")? {
         Some(row) => Revision::from_record(&row).map_err(Error::failure)?.0.main,
         None => 0,
     };
+    // The records of the latest revisions are missing if they were deletions that have been compacted, or in a subset.
+    let last = last.max(read_metadata(&mut db.walk())?.revisions(last).compacted);
     let Some(new) = i64::try_from(by).ok().and_then(|by| last.checked_add(by)) else {
         let words = format!("revision {last} cannot grow by {by}: revisions have 63 bits");
         return Err(Error::failure(words).into());

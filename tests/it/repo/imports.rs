@@ -81,7 +81,7 @@ const LAYERS: [(&str, &[&[&str]]); 9] = [
             &["hash", "history", "history_size", "range"],
             &["records"],
             &["metadata"],
-            &["value_sort"],
+            &["runs", "value_sort"],
             &["error", "key_index", "revision"],
         ],
     ),
@@ -100,6 +100,7 @@ const LAYERS: [(&str, &[&[&str]]); 9] = [
         &[
             &["power_cuts"],
             &["defrag", "migrate", "open", "restore"],
+            &["losses"],
             &["wal"],
             &["directory", "log", "raft"],
         ],
@@ -114,7 +115,7 @@ const LAYERS: [(&str, &[&[&str]]); 9] = [
             &["endpoint", "escape", "object", "words"],
         ],
     ),
-    ("snapshot", &[&["hash"], &["open", "status"], &["archive", "trailer"]]),
+    ("snapshot", &[&["hash"], &["open", "status"], &["foreign", "trailer"], &["stream"]]),
 ];
 
 /// Modules that must not import each other, in addition to the order of the layers: renderers receive complete replies,

@@ -243,8 +243,8 @@ fn invalid_snapshots_are_reported_with_a_matching_hint() {
         (
             "s.gz",
             &[&[0x1f, 0x8b], &bytes[..999]].concat(),
-            "s.gz is a gzip file",
-            "gunzip --keep s.gz",
+            "s.gz is a gzip file that is corrupt",
+            "copy the file again",
         ),
         (
             "s.zip",
@@ -265,6 +265,24 @@ fn invalid_snapshots_are_reported_with_a_matching_hint() {
             "unxz --keep s.xz",
         ),
         ("s.tar", &tar, "s.tar is a tar archive", "tar -xf s.tar"),
+        (
+            "s.sqlite",
+            &[&b"SQLite format 3\0"[..], &[0; 8176]].concat(),
+            "s.sqlite is an SQLite database",
+            "sqlite3 s.sqlite",
+        ),
+        (
+            "s.html",
+            b"\n<!DOCTYPE html>\n<title>Sign in</title>",
+            "s.html is a web page",
+            "a failed download",
+        ),
+        (
+            "s.xml",
+            b"<?xml version='1.0'?><Error/>",
+            "s.xml is an XML document",
+            "a failed download",
+        ),
     ] {
         fs::write(folder.path().join(name), bytes).unwrap();
         let run = |line: &str| Run::ours(line.split(' ')).inside(folder.path()).outcome();

@@ -8,6 +8,8 @@ use std::time::Duration;
 
 use etcd_client::proto::PbKeyValue as KeyValue;
 use etcdctl::bolt::writer::Writer;
+use etcdctl::member::open::OfflineDatabase;
+use etcdctl::request::{Range, RangeEnd};
 use prost::Message as _;
 use ring::digest::{Context, SHA256};
 
@@ -95,6 +97,71 @@ fn large_values_are_read_and_sorted_in_bounded_memory() {
             assert_eq!(output, format!("{:04}\n\n", COUNT - 1));
         }
     }
+}
+
+/// Writes a database with puts: revision, key and value.
+fn write_puts(path: &Path, puts: impl IntoIterator<Item = (i64, String, &'static str)>) {
+    let file = File::create_new(path).expect("could not create a file");
+    let mut writer = Writer::new(file, 4096).expect("could not write");
+    let mut keys = writer.bucket(b"key");
+    for (mod_revision, key, value) in puts {
+        let stored =
+            KeyValue { key: key.into(), value: value.into(), mod_revision, ..KeyValue::default() };
+        let record_key = [&mod_revision.to_be_bytes()[..], b"_", &[0; 8]].concat();
+        keys.put(&record_key, &stored.encode_to_vec()).expect("could not write");
+    }
+    keys.finish().expect("could not write");
+    writer.finish().expect("could not write");
+}
+
+#[test]
+fn more_keys_than_fit_in_memory_are_sorted_in_one_pass_or_without_a_temporary_file() {
+    const COUNT: i64 = 600;
+    let folder = tempfile::tempdir().unwrap();
+    let key = |number: i64| format!("{number:03}/{}", "k".repeat(100_000));
+    let path = folder.path().join("db");
+    write_puts(&path, (0..COUNT).map(|number| (number + 2, key(number * 7 % COUNT), "")));
+
+    let opened = OfflineDatabase::open(&path, false).unwrap();
+    let range = Range { end: RangeEnd::Prefix, names_only: true, ..Range::default() };
+    let (mut results, mut pairs, mut count) = (opened.range(&range).unwrap(), Vec::new(), 0);
+    while results.next(&mut pairs).unwrap() {
+        for pair in &pairs {
+            assert!(pair.key == key(count), "key {count}");
+            count += 1;
+        }
+    }
+    assert_eq!((count, results.tail.count), (COUNT, COUNT));
+    assert!(opened.db.visited() < opened.db.size * 3 / 2, "the file was read again");
+
+    let names: Vec<_> = (0..COUNT).map(|number| format!("{number:03}/\n")).collect();
+    let list = Run::ours(words("ls --snapshot db")).inside(folder.path()).env("TMPDIR", "missing");
+    list.outcome().assert_prints(&names.concat());
+}
+
+#[test]
+fn a_difference_among_billions_of_revisions_is_located_in_bounded_memory() {
+    let folder = tempfile::tempdir().unwrap();
+    for name in ["a", "b"] {
+        let puts = [(70_000, "k".to_owned(), name), (5_000_000_000, "k".to_owned(), "same")];
+        write_puts(&folder.path().join(name), puts);
+    }
+    let locate = Run::ours_in_shell("ulimit -d 65536; $etcdctl hashkv --locate a b");
+    let outcome = locate.inside(folder.path()).outcome();
+    assert!(outcome.status == 1 && outcome.said().contains("since revision 70000\n"), "{outcome}");
+}
+
+#[test]
+fn many_names_are_printed_by_tree_in_little_memory_and_du_reports_leaving_them_out() {
+    const COUNT: usize = 70_000;
+    let folder = tempfile::tempdir().unwrap();
+    let puts = (2..).take(COUNT).map(|number| (number, format!("a/{number}/k"), ""));
+    write_puts(&folder.path().join("db"), puts);
+    let (tree, peak) = run(folder.path(), "tree --depth 9 --limit 0 --snapshot db");
+    assert_eq!(tree.lines().count(), 1 + 2 * COUNT);
+    assert!(peak < MEMORY_LIMIT / 2, "tree: {peak} KiB");
+    let du = super::run_offline(folder.path(), "du --depth 2 --snapshot db");
+    assert!(du.status == 0 && du.said().contains("so this is --depth 1"), "{du}");
 }
 
 /// Runs a command, and returns its output and peak memory in KiB, without the program's own pages.

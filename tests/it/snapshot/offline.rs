@@ -1,6 +1,7 @@
 //! Ranges of a server and of its snapshot are identical, in every format and at every revision.
 
 use std::ffi::OsString;
+use std::net::TcpListener;
 use std::path::Path;
 
 use base64_simd::STANDARD;
@@ -8,7 +9,10 @@ use fastrand::Rng;
 use tempfile::TempDir;
 
 use crate::kube::table;
-use crate::support::{Etcd, Outcome, Run, kubernetes, on_every_server, servers, without};
+use crate::support::{
+    Etcd, Outcome, Run, kubernetes, on_every_server, ours, retry_until_success, servers, without,
+    words,
+};
 
 const FORMATS: [&str; 8] =
     ["simple", "json", "fields", "table", "protobuf", "yaml", "jsonl", "raw"];
@@ -183,11 +187,9 @@ fn a_data_directory_is_readable_once_its_member_is_stopped() {
     let killed = offline();
     assert_eq!(killed.status, 0, "{killed}");
     let complete = killed.text().contains("ay9sYXN0");
-    assert!(complete || killed.said().contains("are not in the database"), "{killed}");
+    assert!(complete || killed.said().contains("not in the database"), "{killed}");
 }
 
-/// etcd 3.4 stores the applied index only with the next write of a key, so entries that do not write keys may be
-/// reported as missing.
 #[test]
 fn missing_wal_entries_of_a_killed_member_are_reported() {
     for minor in ["3.4", "3.5", "3.6", "3.7"] {
@@ -198,14 +200,14 @@ fn missing_wal_entries_of_a_killed_member_are_reported() {
         etcd.stop();
         let stopped = offline();
         assert_eq!((stopped.status, &*stopped.text()), (0, "k\nvalue\n"), "{minor}: {stopped}");
-        assert!(minor == "3.4" || stopped.said().is_empty(), "{minor}: {stopped}");
+        assert!(stopped.said().is_empty(), "{minor}: {stopped}");
         etcd.restart();
         (0..30u8).for_each(|number| etcd.put(&[b'k', b'0' + number], b"value"));
         etcd.kill();
         let killed = offline();
         let (found, stderr) = (killed.text().lines().count() / 2, killed.said());
         assert_eq!(killed.status, 0, "{minor}: {killed}");
-        let warned = stderr.contains("entries of the log are not in the database");
+        let warned = stderr.contains("not in the database: the newest changes may be missing");
         assert!(found == 31 || warned, "{minor}: {killed}");
         // Keys in the database are printed, whether or not entries are missing.
         assert!(found >= 1 && killed.text().starts_with("k\nvalue\n"), "{minor}: {killed}");
@@ -255,4 +257,38 @@ fn a_corrupt_snapshot_is_rejected() {
     let missing = Run::ours(["get", "key", "--snapshot", "missing"]).outcome();
     missing.assert_fails(1, "stat missing: no such file or directory");
     assert!(!Path::new("missing").exists());
+}
+
+#[test]
+fn a_limit_applies_before_or_after_sorting_as_on_a_server() {
+    let (etcd, folder) = (Etcd::start(), TempDir::new().unwrap());
+    for (key, value) in [(b"d", b"1"), (b"c", b"2"), (b"b", b"3"), (b"a", b"4")] {
+        etcd.put(key, value);
+    }
+    let path = save_snapshot(&etcd, &folder);
+    for target in ["MODIFY", "CREATE", "VALUE", "KEY"] {
+        for flags in ["1", "2", "1 --order ASCEND", "1 --order DESCEND", "1 --min-mod-rev 1"] {
+            agree(&etcd, &path, &format!("get '' --prefix --sort-by {target} --limit {flags}"));
+        }
+    }
+}
+
+#[test]
+fn after_a_member_was_added_only_the_wal_has_the_cluster_id() {
+    let (mut etcd, folder) = (Etcd::start(), TempDir::new().unwrap());
+    let cluster_id = |outcome: Outcome| {
+        let response: serde_json::Value = serde_json::from_slice(&outcome.stdout).unwrap();
+        response["header"]["cluster_id"].as_u64()
+    };
+    let of_file = |path: &str| {
+        cluster_id(Run::ours(["get", "k", "-w", "json", "--snapshot", path]).outcome())
+    };
+    let actual = cluster_id(ours(&etcd, &words("get k -w json")));
+    assert_eq!(of_file(&save_snapshot(&etcd, &folder)), actual);
+    let peer = TcpListener::bind("127.0.0.1:0").unwrap();
+    let add = format!("member add new --learner --peer-urls http://{}", peer.local_addr().unwrap());
+    retry_until_success(|| ours(&etcd, &words(&add)));
+    assert_eq!(of_file(&save_snapshot(&etcd, &folder)), None);
+    etcd.stop();
+    assert_eq!(of_file(etcd.data().join("member/snap/db").to_str().unwrap()), actual);
 }

@@ -1,0 +1,123 @@
+//! Inputs that can only be read from start to end: pipes, and files that are compressed with gzip.
+
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Cursor, Read};
+use std::os::unix::fs::{FileExt, FileTypeExt};
+use std::path::Path;
+
+use flate2::read::MultiGzDecoder;
+
+use crate::error::{Error, Result};
+use crate::files::{disk, temporary};
+use crate::go::errno::call_error;
+
+/// The first bytes of a gzip file.
+pub const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
+
+/// Number of bytes that suffice to detect the format of a file.
+const HEAD_BYTES: usize = 512;
+/// Size in bytes of the buffer for copying.
+const BUFFER_BYTES: usize = 256 << 10;
+
+/// Returns the first bytes of a file without moving its position, or none if they cannot be read.
+#[must_use]
+pub fn head_of(file: &File) -> Vec<u8> {
+    let mut head = vec![0; HEAD_BYTES];
+    let length = file.read_at(&mut head, 0).unwrap_or_default();
+    head.truncate(length);
+    head
+}
+
+/// Returns whether the contents of a file cannot be read by position.
+#[must_use]
+pub fn is_stream(file: &File) -> bool {
+    file.metadata().is_ok_and(|metadata| metadata.file_type().is_fifo())
+        || head_of(file).starts_with(GZIP_MAGIC)
+}
+
+/// The decompressed contents of an input.
+pub struct Stream<'r>(io::Chain<Cursor<Vec<u8>>, Box<dyn Read + 'r>>);
+
+impl<'r> Stream<'r> {
+    /// Starts to read an input. With `partial`, compressed data may be truncated.
+    ///
+    /// # Errors
+    /// The first bytes cannot be read or decompressed.
+    pub fn new(input: impl Read + 'r, partial: bool) -> io::Result<Self> {
+        let stream = Self::with_head(Box::new(input))?;
+        if !stream.head().starts_with(GZIP_MAGIC) {
+            return Ok(stream);
+        }
+        Self::with_head(Box::new(Gzip { decoder: MultiGzDecoder::new(stream), partial }))
+    }
+
+    fn with_head(mut input: Box<dyn Read + 'r>) -> io::Result<Self> {
+        let mut head = Vec::new();
+        input.by_ref().take(HEAD_BYTES as u64).read_to_end(&mut head)?;
+        Ok(Self(Cursor::new(head).chain(input)))
+    }
+
+    /// Returns the first bytes of the contents.
+    #[must_use]
+    pub fn head(&self) -> &[u8] {
+        self.0.get_ref().0.get_ref()
+    }
+
+    /// Copies the contents to a temporary file. `failed` converts errors of the input.
+    ///
+    /// # Errors
+    /// The input cannot be read or decompressed, or there is no space for the file.
+    pub fn into_file(self, failed: impl Fn(io::Error) -> Error) -> Result<File> {
+        let file = temporary::create()?;
+        let mut input = BufReader::with_capacity(BUFFER_BYTES, self);
+        loop {
+            let bytes = match input.fill_buf() {
+                Ok([]) => return Ok(file),
+                Ok(bytes) => bytes,
+                Err(err) if err.kind() == io::ErrorKind::Interrupted => continue,
+                Err(err) => return Err(failed(err)),
+            };
+            disk::write_all(&file, bytes).map_err(|err| temporary::write_error(&err))?;
+            let length = bytes.len();
+            input.consume(length);
+        }
+    }
+}
+
+impl Read for Stream<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.0.read(buffer)
+    }
+}
+
+/// Converts an error of reading a [`Stream`]. `invalid` is the message for data that cannot be decompressed, which is
+/// that of etcdutl for any compressed file.
+#[must_use]
+pub fn read_error(name: &Path, err: &io::Error, invalid: &str) -> Error {
+    if err.kind() != io::ErrorKind::InvalidData {
+        return call_error("read", name, err);
+    }
+    Error::failure(invalid)
+        .caused_by(format!("{} is {err}", name.display()))
+        .hint("copy the file again, or use another backup")
+}
+
+/// A decoder whose errors say that the compressed data is at fault.
+struct Gzip<R> {
+    decoder: MultiGzDecoder<R>,
+    partial: bool,
+}
+
+impl<R: Read> Read for Gzip<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let what = match self.decoder.read(buffer) {
+            Err(err) if err.raw_os_error().is_none() => match err.kind() {
+                io::ErrorKind::UnexpectedEof if self.partial => return Ok(0),
+                io::ErrorKind::UnexpectedEof => "a gzip file that is truncated".to_owned(),
+                _ => format!("a gzip file that is corrupt: {err}"),
+            },
+            read => return read,
+        };
+        Err(io::Error::new(io::ErrorKind::InvalidData, what))
+    }
+}
