@@ -200,3 +200,24 @@ fn errors_and_differences_have_different_exit_statuses() {
         "{\"old\":{\"source\":\"the cluster\",\"revision\":1},\"new\":{\"source\":\"the cluster\",\"revision\":1},\"rows\":[],\"compared\":0}\n",
     );
 }
+
+#[test]
+fn a_comparison_of_no_keys_is_an_error() {
+    let (etcd, folder) = (Etcd::start(), TempDir::new().unwrap());
+    etcd.put(b"cfg/a", b"1");
+    let old = save_snapshot(&etcd, &folder, "a.db");
+    etcd.put(b"cfg/a", b"2");
+    let new = save_snapshot(&etcd, &folder, "b.db");
+    for sources in ["--rev 2", &format!("--snapshot {old}")] {
+        for selection in ["cfg/", "cgf/ --prefix", "-n shop"] {
+            let outcome = ours(&etcd, &words(&format!("diff {sources} {selection} -w json")));
+            outcome.assert_fails(2, "nothing to compare: the selection is empty on both sides");
+            assert_eq!(outcome.text(), "");
+        }
+    }
+    let outcome = ours(&etcd, &["diff", "--snapshot", &old, &new]);
+    outcome.assert_fails(2, &format!("{new} is a file to compare, but was passed as the key"));
+    let said = outcome.said();
+    let hinted = said.lines().find_map(|line| line.strip_prefix("hint: repeat the flag: etcdctl "));
+    assert_differences(&ours(&etcd, &words(hinted.unwrap())), "M\t1\t1\tcfg/a\n");
+}

@@ -3,7 +3,9 @@
 mod ends;
 mod rows;
 
-use std::path::PathBuf;
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
 
 use self::ends::{Ends, Merge};
 use self::rows::{Counts, Printer};
@@ -13,8 +15,10 @@ use crate::cmd::region::Filter;
 use crate::cmd::values::Shown;
 use crate::context::Context;
 use crate::error::{Error, Exit, Result};
+use crate::member::open::OfflineDatabase;
 use crate::output::Format;
 use crate::request::RangeEnd;
+use crate::survey::selection::Selection;
 
 /// Compare revisions, snapshot files or the cluster
 ///
@@ -24,7 +28,7 @@ use crate::request::RangeEnd;
 /// Pass what to compare: --rev A..B compares two revisions of the cluster, --snapshot FILE a file with the cluster, and
 /// two --snapshot flags two files. With one file, --rev A..B compares two revisions of it.
 ///
-/// The exit status is 0 if nothing differs, 1 if something does, and 2 on errors.
+/// The exit status is 0 if nothing differs, 1 if something does, and 2 on errors or if neither side has a selected key.
 #[derive(Debug, clap::Args)]
 #[command(
     override_usage = "etcdctl diff [flags] [KEY]",
@@ -84,13 +88,22 @@ async fn compare(args: Args, cx: &mut Context) -> Result<bool> {
     let mut out = cx.output(&Format::FOR_FACTS)?;
     let key = args.key.unwrap_or_default().0;
     let single = end == RangeEnd::Key;
+    if single && let [file] = args.snapshot.as_slice() {
+        reject_file_as_key(file, &key)?;
+    }
     let Ends { old, new } = ends::open(forms, &key, cx).await?;
     let selection = args.filter.selection(key, end);
     let mut merge = Box::pin(Merge::new(&old, &new, &selection, args.metadata)).await?;
+    let mut next = merge.next().await?;
+    if merge.compared == 0 && selection != Selection::default() {
+        let prefix = if single { ", or pass --prefix" } else { "" };
+        return Err(Error::failure("nothing to compare: the selection is empty on both sides")
+            .hint(format!("check the spelling{prefix}")));
+    }
     let mut printer = Printer::new(values, &old, &new, out.format, args.patch || single, single);
     let mut list = out.list(&printer.head())?;
     let (mut counts, mut items) = (Counts::default(), Vec::new());
-    while let Some(difference) = merge.next().await? {
+    while let Some(difference) = next {
         counts.add(&difference);
         items.push(printer.item(&difference).await);
         let full = args.limit > 0 && counts.all() >= args.limit;
@@ -101,6 +114,7 @@ async fn compare(args: Args, cx: &mut Context) -> Result<bool> {
         if full {
             break;
         }
+        next = merge.next().await?;
     }
     list.items(&items)?;
     list.end(&rows::tail(merge.compared))?;
@@ -111,6 +125,17 @@ async fn compare(args: Args, cx: &mut Context) -> Result<bool> {
         cx.note(&[summary]);
     }
     Ok(counts.all() == 0)
+}
+
+/// Rejects `--snapshot a.db b.db`, which would compare the key `b.db` with the cluster.
+fn reject_file_as_key(first: &Path, key: &[u8]) -> Result<()> {
+    let second = Path::new(OsStr::from_bytes(key));
+    if !OfflineDatabase::is_at(second) {
+        return Ok(());
+    }
+    let (first, second) = (first.display(), second.display());
+    Err(Error::failure(format!("{second} is a file to compare, but was passed as the key"))
+        .hint(format!("repeat the flag: etcdctl diff --snapshot {first} --snapshot {second}")))
 }
 
 impl Args {
