@@ -60,12 +60,18 @@ pub fn flags<'a>(
     flags_with_prefix(PREFIX, known, vars)
 }
 
-/// Returns the flags that the variables of etcd-defrag set, with their values.
+/// Returns the flags that the variables of etcd-defrag set, with their values. Any of them implies its defaults.
 pub fn etcd_defrag_flags<'a>(
     known: impl Iterator<Item = &'a str>,
     vars: &[(OsString, OsString)],
 ) -> Vec<(String, OsString)> {
-    flags_with_prefix(ETCD_DEFRAG_PREFIX, known, vars)
+    const DEFAULTS: &str = "etcd-defrag";
+    let known: Vec<&str> = known.collect();
+    let mut flags = flags_with_prefix(ETCD_DEFRAG_PREFIX, known.iter().copied(), vars);
+    if !flags.is_empty() && known.contains(&DEFAULTS) {
+        flags.insert(0, (DEFAULTS.to_owned(), "true".into()));
+    }
+    flags
 }
 
 fn flags_with_prefix<'a>(

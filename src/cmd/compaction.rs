@@ -4,13 +4,15 @@ use crate::arg::Bytes;
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::go::number;
+use crate::operate::compaction;
 use crate::output::{self, Format};
 use crate::request::Range;
 
 /// Compact the key history up to a revision
 ///
 /// REVISION is a number, `latest`, or -N for the current revision minus N. Older versions of keys can no longer be read;
-/// the current ones are kept. Run `defrag` to return the freed space to the file system.
+/// the current ones are kept. Run `defrag` to return the freed space to the file system. With `latest` and -N, it is
+/// not an error if the history is that short already.
 #[derive(Debug, clap::Args)]
 #[command(
     override_usage = "etcdctl compaction [flags] REVISION",
@@ -45,14 +47,23 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
     // The result is the same text in every format, but the format must be valid.
     let cluster = cx.cluster_for(&Format::ALL).await?;
     let revision = match keep {
-        Keep::From(revision) => revision,
+        Keep::From(revision) => {
+            cluster.compact(revision, args.physical).await?;
+            revision
+        }
         Keep::Last(count) => {
             let range = Range { key: b"\0".to_vec(), count_only: true, ..Range::default() };
             let latest = cluster.range(range).await?.header().revision;
-            latest.saturating_sub(count)
+            let revision = latest.saturating_sub(count);
+            if !compaction::up_to(cluster, revision, args.physical).await? {
+                output::warn(&format!(
+                    "nothing to compact: the history has at most {count} earlier revisions"
+                ));
+                return Ok(());
+            }
+            revision
         }
     };
-    cluster.compact(revision, args.physical).await?;
     output::print_text(&format!("compacted revision {revision}\n"))
 }
 

@@ -2,24 +2,36 @@
 
 use std::time::Duration;
 
-use tokio::time::sleep;
-
 use super::members::State;
 use crate::cluster::Cluster;
 use crate::error::Result;
 use crate::proto::AlarmMember;
 
 /// The value of NOSPACE in `AlarmType`.
-const NOSPACE: i32 = 1;
+pub const NOSPACE: i32 = 1;
+
+/// The upper bytes of the member ID of a marker, which is the lock of a full cluster (see `exclusion.rs`).
+const MARKER: u64 = u64::from_be_bytes(*b"\0lock\0\0\0");
+
+/// The random bits of a marker.
+const MARKER_MASK: u64 = 0xff_ffff;
+
+/// Returns a member ID for a marker.
+#[must_use]
+pub fn new_marker() -> u64 {
+    MARKER | fastrand::u64(..=MARKER_MASK)
+}
 
 /// Time after which alarms are listed again: a member whose quota is still exceeded raises its alarm at the next write.
-const RELAPSE: Duration = Duration::from_secs(1);
+pub const RELAPSE: Duration = Duration::from_secs(1);
 
-/// The result of disarming alarms.
+/// The alarms of a cluster.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Alarms {
-    pub disarmed: Vec<u64>,
+    /// Those that members have raised.
     pub active: Vec<AlarmMember>,
+    /// The IDs of markers.
+    pub markers: Vec<u64>,
 }
 
 impl Alarms {
@@ -28,30 +40,34 @@ impl Alarms {
     /// # Errors
     /// The cluster has no quorum.
     pub async fn list(cluster: &Cluster) -> Result<Self> {
-        let active = cluster.alarms().await?.message.alarms;
-        Ok(Self { disarmed: Vec::new(), active })
+        let all = cluster.alarms().await?.message.alarms.into_iter();
+        let (markers, active): (Vec<_>, _) =
+            all.partition(|alarm| alarm.member_id & !MARKER_MASK == MARKER);
+        Ok(Self { active, markers: markers.iter().map(|alarm| alarm.member_id).collect() })
+    }
+
+    /// Returns whether a member has an active NOSPACE alarm.
+    #[must_use]
+    pub fn is_full(&self) -> bool {
+        self.without_space().next().is_some()
     }
 
     /// Returns the members with an active NOSPACE alarm.
     pub fn without_space(&self) -> impl Iterator<Item = u64> {
         self.active.iter().filter(|alarm| alarm.alarm == NOSPACE).map(|alarm| alarm.member_id)
     }
+}
 
-    /// Disarms the NOSPACE alarms. Other alarms are never disarmed.
-    ///
-    /// # Errors
-    /// An alarm cannot be disarmed.
-    pub async fn disarm(self, cluster: &Cluster) -> Result<Self> {
-        let full: Vec<u64> = self.without_space().collect();
-        if full.is_empty() {
-            return Ok(self);
-        }
-        for member in &full {
-            cluster.disarm(*member, NOSPACE).await?;
-        }
-        sleep(RELAPSE).await;
-        Ok(Self { disarmed: full, ..Self::list(cluster).await? })
+/// Disarms the NOSPACE alarms of members, and returns their IDs. Other alarms are never disarmed.
+///
+/// # Errors
+/// An alarm cannot be disarmed.
+pub async fn disarm(cluster: &Cluster) -> Result<Vec<u64>> {
+    let full: Vec<u64> = Alarms::list(cluster).await?.without_space().collect();
+    for member in &full {
+        cluster.disarm(*member, NOSPACE).await?;
     }
+    Ok(full)
 }
 
 /// Returns the first member that may have no space: its database is not smaller than `below`, a share of its quota, or

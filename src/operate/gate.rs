@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::members::{Members, State};
-use super::{LAG_ENTRIES, SLOW_READ};
+use super::{LAG_ENTRIES, SLOW_READ, quorum};
 use crate::error::{Error, Result};
 use crate::output::warn;
 
@@ -17,6 +17,9 @@ const MAX_PAUSE: Duration = Duration::from_millis(500);
 
 /// Time before a wait is reported. A leadership transfer takes less.
 const QUIET: Duration = Duration::from_secs(1);
+
+/// Round trips of a linearizable read: to the member, from there to the leader, and from there to a quorum.
+const READ_ROUND_TRIPS: u32 = 3;
 
 /// The reason why no member may be taken out of service now.
 #[derive(Debug, PartialEq, Eq)]
@@ -51,28 +54,48 @@ impl From<Blocked> for Error {
     }
 }
 
+/// Checks that the cluster keeps its quorum without one member. A single member has no availability to preserve.
+///
+/// # Errors
+/// The cluster has two voting members.
+pub fn check_redundancy(members: &Members) -> Result<()> {
+    if members.all.iter().filter(|member| !member.identity.is_learner).count() != 2 {
+        return Ok(());
+    }
+    Err(Error::failure("the cluster has two voting members, and needs both for a quorum")
+        .hint("pass --allow-downtime to accept that requests wait while a member is defragmented"))
+}
+
+/// Checks that all voting members respond. One that does not may be healthy, and only unreachable from here.
+fn check_responses(voters: &[&State]) -> Result<(), Blocked> {
+    let unresponsive: Vec<String> = voters
+        .iter()
+        .filter_map(|state| Some(format!("{}: {}", state.of, state.status.as_ref().err()?)))
+        .collect();
+    if unresponsive.is_empty() {
+        return Ok(());
+    }
+    let (count, responding) = (voters.len(), voters.len() - unresponsive.len());
+    let has_quorum = voters.iter().any(|state| matches!(state.read, Some(Ok(_))));
+    let hint = if has_quorum && responding < quorum(count) {
+        format!(
+            "the cluster has a quorum, but only {responding} of {count} voting members can be reached from here: pass an address for each with --endpoints, or run the command where their client URLs are reachable"
+        )
+    } else {
+        format!(
+            "{responding} of {count} voting members respond; check whether the others are running: start those that are not, and pass a reachable address for the rest with --endpoints"
+        )
+    };
+    Err(Blocked::new(unresponsive.join("; ")).hint(hint))
+}
+
 /// Checks whether any member may be taken out of service.
 ///
 /// # Errors
 /// The first condition that is not met.
 pub fn check(states: &[State]) -> Result<(), Blocked> {
     let voters: Vec<&State> = states.iter().filter(|state| !state.of.is_learner).collect();
-    if voters.len() == 2 {
-        let reason = "the cluster has two voting members, and needs both for a quorum";
-        return Err(Blocked::new(reason).permanent().hint(
-            "add a third member, or accept an interruption of writes with `etcdctl defrag --cluster`",
-        ));
-    }
-    let unresponsive: Vec<String> = voters
-        .iter()
-        .filter_map(|state| Some(format!("{}: {}", state.of, state.status.as_ref().err()?)))
-        .collect();
-    if !unresponsive.is_empty() {
-        let (count, answering) = (voters.len(), voters.len() - unresponsive.len());
-        return Err(Blocked::new(unresponsive.join("; ")).hint(format!(
-            "{answering} of {count} voting members respond; restart the others first, so that the cluster tolerates the loss of one more"
-        )));
-    }
+    check_responses(&voters)?;
     let statuses = || states.iter().filter_map(|state| Some((state, state.status.as_ref().ok()?)));
     let of_voters = || statuses().filter(|(state, _)| !state.of.is_learner);
     let leader = of_voters().map(|(_, status)| (status.leader, status.raft_term)).next();
@@ -105,7 +128,7 @@ pub fn check(states: &[State]) -> Result<(), Blocked> {
     }
     for state in &voters {
         match &state.read {
-            Some(Ok(took)) if *took < SLOW_READ => {}
+            Some(Ok(took)) if *took < SLOW_READ + state.round_trip * READ_ROUND_TRIPS => {}
             Some(Err(why)) => {
                 return Err(Blocked::new(format!(
                     "{}: a linearizable read failed: {why}",
@@ -118,9 +141,7 @@ pub fn check(states: &[State]) -> Result<(), Blocked> {
             }
         }
     }
-    if let Some((state, _)) = statuses()
-        .find(|(_, status)| status.errors.iter().any(|error| error.contains("alarm:CORRUPT")))
-    {
+    if let Some(state) = states.iter().find(|state| state.has_alarm("CORRUPT")) {
         return Err(Blocked::new(format!("{} reports a CORRUPT alarm", state.of))
             .permanent()
             .hint("run `etcdctl endpoint hashkv --cluster --compare`, and replace the member that differs"));
@@ -154,6 +175,31 @@ pub async fn wait(members: &Members, timeout: Duration) -> Result<Vec<State>> {
     }
 }
 
+/// Repeats an idempotent request while it times out or is dropped, and the members are healthy again afterwards: another
+/// process may defragment the member, or transfer the leadership. `what` follows "waiting for".
+///
+/// # Errors
+/// The request is rejected, or the members are not healthy in time.
+pub async fn retry<T, F: Future<Output = Result<T>>>(
+    members: &Members,
+    timeout: Duration,
+    what: &str,
+    request: impl Fn() -> F,
+) -> Result<T> {
+    let (begun, mut is_reported) = (Instant::now(), false);
+    loop {
+        match request().await {
+            Err(err) if err.is_transient() => {}
+            done => return done,
+        }
+        if begun.elapsed() >= QUIET && !std::mem::replace(&mut is_reported, true) {
+            warn(&format!("waiting for {what}"));
+        }
+        sleep(MAX_PAUSE).await;
+        wait(members, timeout).await?;
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -178,6 +224,11 @@ mod tests {
         let full = vec!["memberID:1 alarm:NOSPACE ".to_owned()];
         assert_eq!(check_with(|states| status(&mut states[1]).errors = full.clone()), Ok(()));
         assert_eq!(check_with(|states| status(&mut states[2]).raft_applied_index = 4000), Ok(()));
+        let distant = |states: &mut Vec<State>| {
+            states[1].round_trip = Duration::from_millis(500);
+            states[1].read = Some(Ok(Duration::from_millis(1600)));
+        };
+        assert_eq!(check_with(distant), Ok(()));
         let unresponsive_learner = |states: &mut Vec<State>| {
             let mut learner = states[2].clone();
             learner.of = Identity { id: 4, is_learner: true, ..learner.of };
@@ -199,7 +250,6 @@ mod tests {
         assert_blocked("m3 (http://10.0.0.3:2379): connection refused", &|states| {
             states[2].status = Err("connection refused".to_owned());
         });
-        assert_blocked("two voting members", &|states| drop(states.pop()));
         assert_blocked("no leader", &|states| {
             for state in states {
                 status(state).leader = 0;

@@ -1,15 +1,16 @@
 //! The members of a cluster, with a connection to each and their current state.
 
 use std::fmt;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::rule::Sizes;
+use super::rule::{NO_QUOTA, Sizes};
 use super::{DEFAULT_QUOTA_BYTES, SLOW_READ};
 use crate::cluster::cause::Cause;
-use crate::cluster::target::Target;
+use crate::cluster::target::{Login, Target};
 use crate::cluster::{Cluster, metrics, no_endpoints};
 use crate::context::Context;
 use crate::error::{Error, Result};
@@ -19,6 +20,9 @@ use crate::proto::StatusResponse;
 /// Default timeout for each request to a member. A read that takes longer than [`SLOW_READ`] is slow; how much longer
 /// does not matter.
 const TIMEOUT: Duration = SLOW_READ.saturating_mul(2);
+
+/// Minimum timeout in round trips, for slow links: TCP, TLS, HTTP/2, a login and a linearizable read.
+const TIMEOUT_ROUND_TRIPS: u32 = 8;
 
 /// Maximum number of client URLs to connect to, because a malicious server may return any number.
 const MAX_URLS: usize = 64;
@@ -58,7 +62,7 @@ pub struct Member {
     /// `None` if no endpoint for it is known.
     connection: Option<Connection>,
     /// Timeout for each request of [`Member::state`].
-    timeout: Duration,
+    pub timeout: Duration,
 }
 
 #[derive(Clone)]
@@ -75,6 +79,8 @@ pub struct State {
     pub status: Result<StatusResponse, String>,
     /// The duration of a linearizable read. `None` for learners, which do not support it.
     pub read: Option<Result<Duration, String>>,
+    /// The duration of a request that the member answers from memory, or zero if that failed.
+    pub round_trip: Duration,
     /// The sorted IDs of the members in its member list.
     pub members: Option<Vec<u64>>,
     pub metrics: Option<Metrics>,
@@ -104,6 +110,13 @@ impl State {
         self.metrics.is_some_and(|metrics| metrics.is_defragmenting == Some(true))
     }
 
+    /// Returns whether the member reports an alarm of the cluster, such as `NOSPACE`.
+    #[must_use]
+    pub fn has_alarm(&self, name: &str) -> bool {
+        let alarm = format!("alarm:{name}");
+        self.status.iter().flat_map(|status| &status.errors).any(|error| error.contains(&alarm))
+    }
+
     /// Returns the sizes of the database. The default quota is assumed if neither `quota` is set nor the member reports
     /// one.
     #[must_use]
@@ -121,10 +134,13 @@ impl State {
     #[must_use]
     pub fn quota(&self) -> Option<u64> {
         let reported = self.status.as_ref().ok().map(|status| status.db_size_quota);
-        let reported =
-            reported.and_then(|quota| u64::try_from(quota).ok()).filter(|&quota| quota > 0);
-        reported.or_else(|| self.metrics?.quota)
+        reported.and_then(quota).or_else(|| self.metrics?.quota)
     }
+}
+
+/// Converts a quota that a server reports. Zero is unknown, and a negative number disables the quota.
+fn quota(reported: i64) -> Option<u64> {
+    (reported != 0).then(|| u64::try_from(reported).unwrap_or(NO_QUOTA))
 }
 
 /// The members of a cluster.
@@ -154,9 +170,16 @@ impl Members {
         while let Some(answered) = requests.join_next().await {
             match answered {
                 Ok((Ok(_), cluster)) => {
-                    let mut members = Self::of(&cluster, TIMEOUT, cx).await?;
+                    let mut members = Self::of(&cluster, TIMEOUT..=Duration::MAX, cx).await?;
+                    if members.all.iter().all(|member| member.identity.id == 0) {
+                        return Err(Error::failure(
+                            "the endpoint is a proxy or kine, not a member of etcd",
+                        )
+                        .hint("pass the client URL of a member with --endpoints"));
+                    }
                     // The member may become unavailable later.
-                    let endpoints = members.all.iter().map(|member| &member.identity.endpoint);
+                    let voters = members.all.iter().filter(|member| !member.identity.is_learner);
+                    let endpoints = voters.map(|member| &member.identity.endpoint);
                     let endpoints = endpoints.filter(|endpoint| !endpoint.is_empty());
                     members.cluster = cx.cluster_at(endpoints.cloned().collect()).await?;
                     return Ok(members);
@@ -169,12 +192,20 @@ impl Members {
     }
 
     /// Lists and connects the members with an existing connection to one of them. No authentication is required.
+    /// The timeout of each request is within `timeouts`, and depends on the round-trip time.
     ///
     /// # Errors
     /// The member does not respond.
-    pub async fn of(cluster: &Cluster, timeout: Duration, cx: &mut Context) -> Result<Self> {
+    pub async fn of(
+        cluster: &Cluster,
+        timeouts: RangeInclusive<Duration>,
+        cx: &mut Context,
+    ) -> Result<Self> {
+        let (shortest, longest) = timeouts.into_inner();
+        let begun = Instant::now();
         // A serializable request, so that it succeeds without a quorum.
-        let list = cluster.with_timeout(timeout).members(false).await?.message.members;
+        let list = cluster.with_timeout(TIMEOUT.min(longest)).members(false).await?.message.members;
+        let timeout = (begun.elapsed() * TIMEOUT_ROUND_TRIPS).max(shortest).min(longest);
         let urls = list.iter().flat_map(|member| &member.client_ur_ls).take(MAX_URLS);
         let mut endpoints: Vec<String> = urls.cloned().collect();
         for endpoint in cx.endpoints().await? {
@@ -186,8 +217,10 @@ impl Members {
         let member = |member: &crate::proto::Member| {
             let responding = || found.iter().filter(|(_, id, _)| *id == Some(member.id));
             let is_own = |endpoint: &String| member.client_ur_ls.contains(endpoint);
-            let reached = responding().find(|(endpoint, ..)| is_own(endpoint));
-            let reached = reached.or_else(|| responding().next());
+            // Credentials may be withheld from an advertised URL.
+            let reached = responding().min_by_key(|(endpoint, _, connection)| {
+                (matches!(connection.target.login, Login::None), !is_own(endpoint))
+            });
             let reached = reached.or_else(|| found.iter().find(|(endpoint, ..)| is_own(endpoint)));
             let identity = Identity {
                 id: member.id,
@@ -280,6 +313,7 @@ impl Member {
                 of,
                 status,
                 read: None,
+                round_trip: Duration::ZERO,
                 members: None,
                 metrics: None,
                 accepts_connections: false,
@@ -300,10 +334,20 @@ impl Member {
             })
         };
         let metrics = metrics(target, self.timeout);
-        let (status, read, members, metrics) =
-            tokio::join!(cluster.status(), read, cluster.members(false), metrics);
+        let members = async {
+            let begun = Instant::now();
+            let members = cluster.members(false).await;
+            let round_trip = if members.is_ok() { begun.elapsed() } else { Duration::ZERO };
+            (members, round_trip)
+        };
+        let (status, read, (members, round_trip), metrics) =
+            tokio::join!(cluster.status(), read, members, metrics);
         let status = match status {
-            Ok(answer) if answer.message.header.is_none_or(|header| header.member_id != of.id) => {
+            // A proxy lists itself with the ID 0.
+            Ok(answer)
+                if of.id != 0
+                    && answer.message.header.is_none_or(|header| header.member_id != of.id) =>
+            {
                 Err("another member answers at its client URL".to_owned())
             }
             Ok(answer) => Ok(answer.message),
@@ -319,7 +363,7 @@ impl Member {
             metrics,
             Err(Cause::Refused | Cause::NoRoute(_) | Cause::Socket(_) | Cause::ConnectTimeout)
         );
-        State { of, status, read, members, metrics: metrics.ok(), accepts_connections }
+        State { of, status, read, round_trip, members, metrics: metrics.ok(), accepts_connections }
     }
 }
 
@@ -329,12 +373,13 @@ async fn metrics(target: &Target, timeout: Duration) -> Result<Metrics, Cause> {
     let endpoint = target.endpoints.first().ok_or(Cause::Refused)?;
     let deadline = Instant::now() + timeout;
     let page = metrics::page(endpoint, target.tls.as_deref(), deadline, "/metrics").await?;
-    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a size or count")]
-    let number = |name| metrics::sample(&page.text, name).ok().map(|number| number as u64);
+    #[expect(clippy::cast_possible_truncation, reason = "a size or count")]
+    let number = |name| metrics::sample(&page.text, name).ok().map(|number| number as i64);
     Ok(Metrics {
         is_defragmenting: number("etcd_disk_defrag_inflight").map(|count| count > 0),
-        defragmentations: number("etcd_disk_backend_defrag_duration_seconds_count"),
-        quota: number("etcd_server_quota_backend_bytes").filter(|&quota| quota > 0),
+        defragmentations: number("etcd_disk_backend_defrag_duration_seconds_count")
+            .map(i64::unsigned_abs),
+        quota: number("etcd_server_quota_backend_bytes").and_then(quota),
     })
 }
 
@@ -360,6 +405,7 @@ pub mod tests {
                 ..StatusResponse::default()
             }),
             read: Some(Ok(Duration::from_millis(3))),
+            round_trip: Duration::ZERO,
             members: Some(vec![1, 2, 3]),
             metrics: Some(Metrics { is_defragmenting: Some(false), ..Metrics::default() }),
             accepts_connections: true,

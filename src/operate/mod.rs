@@ -2,11 +2,15 @@
 //! taking one out of service, rolling defragmentation, and confirmations.
 
 pub mod alarms;
+pub mod compaction;
 pub mod confirm;
+pub mod deadline;
 pub mod exclusion;
 pub mod gate;
 pub mod hashes;
+pub mod leases;
 pub mod members;
+mod rewrite;
 pub mod rolling;
 pub mod rule;
 

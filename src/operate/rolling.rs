@@ -7,21 +7,19 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::exclusion::{self, Lock};
-use super::gate;
+use super::exclusion::Lock;
 use super::members::{Identity, Member, Members, State};
-use super::rule::{Rule, Sizes};
+use super::rule::{NO_QUOTA, Rule, Sizes};
+use super::{gate, leases, rewrite};
 use crate::error::{Error, Result};
-
-/// Interval of status requests to a member that continues its defragmentation after the request failed.
-const POLL: Duration = Duration::from_millis(250);
+use crate::go::size::bytes;
 
 /// Data that a defragmentation writes in a second on a common SSD (2.1 GB took 17 to 21 s with etcd 3.4).
 const BYTES_PER_SECOND: u64 = 100_000_000;
 
-/// Maximum delay of a job for selected members. Much longer than the time between the check of the others and the start
-/// of the defragmentation.
-const MAX_DELAY_MILLISECONDS: u64 = 10_000;
+/// Share of a database, in percent, that must be free if only its quota is the reason to defragment it. Writes keep a
+/// little space free at all times.
+const MIN_FREE_PERCENT: u64 = 5;
 
 /// Options of a rolling defragmentation.
 #[derive(Clone, Debug)]
@@ -37,7 +35,7 @@ pub struct Options {
     /// Quota for rules, which overrides that of the members.
     pub quota: Option<u64>,
     /// Timeout for the defragmentation of one member. Unlimited by default.
-    pub timeout: Option<Duration>,
+    pub request_timeout: Option<Duration>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -113,13 +111,20 @@ pub struct Rolling<'a> {
     /// Whether the next member is being defragmented.
     is_defragmenting: bool,
     /// Excludes other rolling defragmentations.
-    lock: Option<Lock>,
+    lock: &'a Lock<'a>,
+    /// Whether a NOSPACE alarm was active at the start.
+    is_full: bool,
 }
 
 impl<'a> Rolling<'a> {
     /// Plans the order: learners, then followers with the most free space first, and the leader last.
     #[must_use]
-    pub fn new(members: &'a Members, options: &'a Options, states: &[State]) -> Self {
+    pub fn new(
+        members: &'a Members,
+        lock: &'a Lock<'a>,
+        options: &'a Options,
+        states: &[State],
+    ) -> Self {
         let mut turns: Vec<Turn> = states.iter().map(|state| turn(state, options)).collect();
         turns.sort_by_key(|turn| {
             let role = match turn.role {
@@ -129,8 +134,17 @@ impl<'a> Rolling<'a> {
             };
             (role, std::cmp::Reverse(turn.before.free()))
         });
-        let (done, failures, is_defragmenting, lock) = (0, 0, false, None);
-        Self { members, options, turns, done, failures, is_defragmenting, lock }
+        let is_full = states.iter().any(|state| state.has_alarm("NOSPACE"));
+        Self {
+            members,
+            options,
+            turns,
+            done: 0,
+            failures: 0,
+            is_defragmenting: false,
+            lock,
+            is_full,
+        }
     }
 
     /// Returns the reason for skipping a member, if there is one.
@@ -143,7 +157,28 @@ impl<'a> Rolling<'a> {
         if member.is_learner {
             return Some("learners cannot be defragmented");
         }
-        rule.as_ref().filter(|rule| !rule.holds(sizes)).map(|_| "the rule does not hold")
+        let rule = rule.as_ref()?;
+        if !rule.holds(sizes) {
+            return Some("the rule does not hold");
+        }
+        let is_for_quota = !rule.holds(&Sizes { quota: NO_QUOTA, ..*sizes });
+        let is_compact = sizes.free() < sizes.size / 100 * MIN_FREE_PERCENT;
+        // A full cluster needs even the space in partly filled pages, which counts as in use.
+        (is_for_quota && is_compact && !self.is_full).then_some("nothing to free")
+    }
+
+    /// Returns a warning if the defragmentation of a member is expected to outlast a lease.
+    pub async fn lease_warning(&self) -> Option<String> {
+        let planned = self.turns.iter().filter(|it| self.skipped(&it.member, &it.before).is_none());
+        let longest = planned.max_by_key(|turn| turn.before.in_use)?;
+        let leader = self.turns.iter().find(|turn| turn.role == Role::Leader)?;
+        let ttl =
+            leases::shortest_ttl(self.members.find(leader.member.id)?.cluster().ok()?).await?;
+        let seconds = longest.estimated_seconds();
+        leases::can_expire(ttl, seconds).then(|| format!(
+            "warning: defragmenting a member takes about {seconds}s for {}, and the shortest lease has a TTL of {ttl}s: it may expire if its client uses only that member",
+            bytes(longest.before.in_use)
+        ))
     }
 
     /// Returns the member to which the leadership is transferred, unless it is transferred to none: the voting member
@@ -154,6 +189,12 @@ impl<'a> Rolling<'a> {
         let others = states.iter().filter(|state| !state.of.is_learner && state.of.id != leader);
         let best = others.min_by_key(|state| std::cmp::Reverse(applied(state)));
         best.map(|state| &state.of).filter(|_| self.options.move_leader)
+    }
+
+    /// Returns an upper bound for the sum of the pauses between members.
+    #[must_use]
+    pub fn pauses(&self) -> Duration {
+        self.options.wait_between.saturating_mul(self.turns.len().try_into().unwrap_or(u32::MAX))
     }
 
     /// Returns the member that is being defragmented, and those that are not started yet.
@@ -169,6 +210,9 @@ impl<'a> Rolling<'a> {
     /// # Errors
     /// A member could not be defragmented, or the others were not healthy in time.
     pub async fn run(&mut self, mut states: Vec<State>, report: &mut Report<'_>) -> Result<()> {
+        if let Some(warning) = self.lease_warning().await {
+            report(Event::Note(warning))?;
+        }
         let mut has_begun = false;
         // Skipped members need neither a pause nor healthy others.
         while self.select(&states).is_some() {
@@ -177,7 +221,7 @@ impl<'a> Rolling<'a> {
             }
             states = self.wait_for_turn().await?;
             let outcome = self.defragment_next(&states, report).await;
-            self.release().await;
+            self.lock.release().await;
             outcome?;
         }
         if has_begun {
@@ -192,22 +236,17 @@ impl<'a> Rolling<'a> {
     ///
     /// # Errors
     /// The condition that was not met in time.
-    async fn wait_for_turn(&mut self) -> Result<Vec<State>> {
+    async fn wait_for_turn(&self) -> Result<Vec<State>> {
         let (members, limit) = (self.members, self.options.gate_timeout);
         let begun = Instant::now();
         loop {
-            if members.all.len() > 1 {
-                self.lock = exclusion::acquire(&members.cluster, limit).await?;
-                // Without the lock, a random delay separates jobs that start at the same time on each node. Later ones
-                // see which member is being defragmented.
-                if self.lock.is_none() && !self.options.only.is_empty() {
-                    sleep(Duration::from_millis(fastrand::u64(..MAX_DELAY_MILLISECONDS))).await;
-                }
+            if self.needs_lock() {
+                self.lock.acquire(limit).await?;
             }
             let states = members.states().await;
             let Err(blocked) = gate::check(&states) else { return Ok(states) };
             // The lock could expire during a wait.
-            self.release().await;
+            self.lock.release().await;
             if begun.elapsed() >= limit {
                 return Err(blocked.into());
             }
@@ -215,13 +254,8 @@ impl<'a> Rolling<'a> {
         }
     }
 
-    /// Admits other rolling defragmentations. Also necessary after an interruption.
-    pub async fn release(&mut self) {
-        let Some(lock) = self.lock.take() else { return };
-        // A member that is being defragmented does not respond.
-        let current = self.unfinished().0.map(|member| member.id);
-        let others = self.members.all.iter().filter(|member| Some(member.identity.id) != current);
-        lock.release(others.filter_map(|member| member.cluster().ok())).await;
+    fn needs_lock(&self) -> bool {
+        self.members.all.len() > 1
     }
 
     fn failure(&self) -> Option<Error> {
@@ -252,14 +286,21 @@ impl<'a> Rolling<'a> {
         }
     }
 
-    /// Defragments the next member.
+    /// Defragments the next member. It remains the next one if the lock was lost.
     ///
     /// # Errors
     /// That failed, and the others are not to be defragmented then.
     async fn defragment_next(&mut self, states: &[State], report: &mut Report<'_>) -> Result<()> {
         // Sizes and roles may have changed.
         let Some(state) = self.select(states) else { return Ok(()) };
-        let outcome = self.take_turn(state, states, report).await;
+        let Some(member) = self.members.find(state.of.id) else { return Ok(()) };
+        if state.leads() {
+            self.prepare_leader(member, states, report).await?;
+        }
+        if self.needs_lock() && !self.lock.is_held().await? {
+            return report(Event::Note("the lock was lost: acquiring it again".to_owned()));
+        }
+        let outcome = self.take_turn(member, state, report).await;
         self.is_defragmenting = false;
         let Some(turn) = self.turns.get_mut(self.done) else { return Ok(()) };
         self.done += 1;
@@ -272,32 +313,31 @@ impl<'a> Rolling<'a> {
 
     async fn take_turn(
         &mut self,
+        member: &Member,
         state: &State,
-        states: &[State],
         report: &mut Report<'_>,
     ) -> Result<()> {
-        let Some(member) = self.members.find(state.of.id) else { return Ok(()) };
-        if state.leads() {
-            self.prepare_leader(member, states, report).await?;
-        }
         let Some(turn) = self.turns.get_mut(self.done) else { return Ok(()) };
         report(Event::Started(turn))?;
+        // The result if the command has to end before the member.
+        (turn.outcome, turn.reason) = (Outcome::Failed, "the end was not awaited".to_owned());
         self.is_defragmenting = true;
         let begun = Instant::now();
-        let outcome = self.defragment(member, state).await;
+        let Options { request_timeout, gate_timeout, .. } = *self.options;
+        let outcome = rewrite::run(member, state, request_timeout, gate_timeout).await;
         let took = begun.elapsed();
         let after = member.state().await;
         let Some(turn) = self.turns.get_mut(self.done) else { return Ok(()) };
         turn.took = Some(took);
         turn.after = after.status.is_ok().then(|| after.sizes(self.options.quota));
         outcome?;
-        turn.outcome = Outcome::Defragmented;
+        (turn.outcome, turn.reason) = (Outcome::Defragmented, String::new());
         report(Event::Finished(turn))
     }
 
     /// Transfers the leadership, or reports what is interrupted without a transfer.
     async fn prepare_leader(
-        &mut self,
+        &self,
         leader: &Member,
         states: &[State],
         report: &mut Report<'_>,
@@ -318,9 +358,6 @@ impl<'a> Rolling<'a> {
         let moved = leader.cluster()?.move_leader(to).await;
         // All members must agree about the leader again.
         gate::wait(self.members, self.options.gate_timeout).await?;
-        if self.lock.as_ref().is_some_and(Lock::has_expired) {
-            self.wait_for_turn().await?;
-        }
         report(match moved {
             Ok(_) => Event::LeaderMoved { from, to },
             Err(err) => {
@@ -328,57 +365,6 @@ impl<'a> Rolling<'a> {
             }
         })
     }
-
-    async fn defragment(&self, member: &Member, before: &State) -> Result<()> {
-        let cluster = member.new_connection()?;
-        let cluster = match self.options.timeout {
-            Some(timeout) => cluster.with_timeout(timeout),
-            None => cluster.without_deadline(),
-        };
-        match cluster.defragment().await {
-            Ok(_) => Ok(()),
-            // The member continues after a timeout or a lost connection.
-            Err(err) if err.is_transient() => {
-                let after = self.wait_until_responsive(member).await;
-                if is_rewritten(before, &after) { Ok(()) } else { Err(err) }
-            }
-            Err(err) => Err(err),
-        }
-    }
-
-    /// Waits until a member responds again, for as long as its process is running. Returns its state.
-    async fn wait_until_responsive(&self, member: &Member) -> State {
-        let mut end = Instant::now() + self.options.gate_timeout;
-        loop {
-            let state = member.state().await;
-            let is_responsive = state.status.is_ok() && !state.is_defragmenting();
-            if is_responsive || Instant::now() >= end {
-                return state;
-            }
-            if state.accepts_connections {
-                end = Instant::now() + self.options.gate_timeout;
-            }
-            sleep(POLL).await;
-        }
-    }
-}
-
-/// Returns whether a database was rewritten between two states of its member.
-///
-/// Only that makes it smaller. If it was compact before, the member's count shows it. Without metrics, a compact
-/// database counts as rewritten: there was nothing to release. Its pages are filled to 90 % (etcd 3.7.1,
-/// `server/storage/backend/backend.go`, `defragdb`).
-fn is_rewritten(before: &State, after: &State) -> bool {
-    if after.status.is_err() {
-        return false;
-    }
-    let count = |state: &State| state.metrics.and_then(|metrics| metrics.defragmentations);
-    let (old, new) = (before.sizes(None), after.sizes(None));
-    new.size < old.size
-        || match (count(before), count(after)) {
-            (Some(before), Some(after)) => after > before,
-            _ => old.free() < old.size / 10,
-        }
 }
 
 fn turn(state: &State, options: &Options) -> Turn {
@@ -395,36 +381,5 @@ fn turn(state: &State, options: &Options) -> Turn {
         took: None,
         outcome: Outcome::NotStarted,
         reason: String::new(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::operate::members::Metrics;
-    use crate::operate::members::tests::state;
-
-    #[test]
-    fn a_lost_defragmentation_is_judged_by_size_and_count() {
-        let with = |(size, in_use): (i64, i64), defragmentations| {
-            let mut state = state(1);
-            let status = state.status.as_mut().unwrap();
-            (status.db_size, status.db_size_in_use) = (size, in_use);
-            state.metrics = Some(Metrics { defragmentations, ..Metrics::default() });
-            state
-        };
-        for (before, after, expected) in [
-            (with((400, 200), None), with((210, 200), None), true),
-            (with((400, 200), None), with((410, 260), None), false),
-            (with((400, 390), None), with((420, 400), None), true),
-            (with((400, 390), Some(0)), with((420, 400), Some(1)), true),
-            // The member was restarted.
-            (with((400, 390), Some(0)), with((400, 390), Some(0)), false),
-            (with((400, 200), Some(3)), with((210, 200), Some(0)), true),
-        ] {
-            assert_eq!(is_rewritten(&before, &after), expected, "{before:?} {after:?}");
-        }
-        let unresponsive = State { status: Err("timeout".to_owned()), ..state(1) };
-        assert!(!is_rewritten(&with((400, 390), None), &unresponsive));
     }
 }

@@ -17,6 +17,12 @@ impl Cluster {
         self.call(Method::ALARM, &request).await
     }
 
+    /// Raises an alarm.
+    pub async fn arm(&self, member_id: u64, alarm: i32) -> Result<Answer<AlarmResponse>> {
+        let request = AlarmRequest { action: 1, member_id, alarm };
+        self.call(Method::ALARM, &request).await
+    }
+
     /// Disarms an alarm.
     pub async fn disarm(&self, member_id: u64, alarm: i32) -> Result<Answer<AlarmResponse>> {
         let request = AlarmRequest { action: 2, member_id, alarm };

@@ -1,11 +1,16 @@
 //! The `defrag` command: defragments the databases of members one after another, or a data directory offline.
 
+pub mod report;
 pub mod rolling;
+pub mod supervisor;
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use tokio::time::Instant;
 
+use self::rolling::Defaults;
+use self::supervisor::Supervisor;
 use super::endpoint;
 use crate::arg;
 use crate::cmd::{Watched, run_until_stopped, summarizes};
@@ -14,10 +19,15 @@ use crate::error::{Error, Result};
 use crate::go::duration::GoDuration;
 use crate::go::{redact, size};
 use crate::member::defrag::{self, Sizes};
+use crate::operate::deadline::Deadline;
+use crate::operate::exclusion::Lock;
 use crate::operate::rolling::Rolling;
 use crate::output::{self, Format};
 use crate::reply::Reply;
 use crate::terminal;
+
+/// The default of `--timeout` for a data directory.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Defragment the database of one or more members
 ///
@@ -53,9 +63,12 @@ pub struct Args {
     /// Defragment the data directory of a stopped member
     #[arg(long, value_name = "DIR", value_parser = arg::path())]
     data_dir: Option<PathBuf>,
-    /// Timeout for locking the database; 0 for none
-    #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = arg::duration)]
-    timeout: GoDuration,
+    /// Timeout for all members, or for locking --data-dir; 0 for none
+    ///
+    /// The default is 10s with --data-dir, and one hour plus the pauses with --rolling. If running members take longer, the
+    /// exit status is 124.
+    #[arg(long, value_name = "DURATION", value_parser = arg::duration)]
+    timeout: Option<GoDuration>,
     #[command(flatten)]
     flags: rolling::Flags,
 }
@@ -72,23 +85,27 @@ pub async fn run(args: &Args, cx: &mut Context) -> Result<()> {
         _ => {}
     }
     if args.rolling {
-        return defragment_rolling(&args.flags, cx).await;
+        return defragment_rolling(&args.flags, args.timeout, cx).await;
     }
     if let Some(flag) = args.flags.first_given() {
         return Err(Error::bad_args(format!("--{flag} needs --rolling")));
     }
     cx.set_output(&Format::WITHOUT_RAW)?;
+    let deadline = Deadline::after(args.timeout.and_then(GoDuration::as_std));
     let mut failed = false;
+    let endpoints = Box::pin(endpoint::endpoints(args.cluster, cx));
+    let endpoints = deadline.run("listing the members", endpoints).await?;
     // One after another, because a member does not respond while it is defragmented.
-    for endpoint in endpoint::endpoints(args.cluster, cx).await? {
+    for endpoint in endpoints {
+        let shown = redact::endpoint(&endpoint);
+        let step = format!("defragmenting {shown}");
         let cluster = cx.cluster_at(vec![endpoint.clone()]).await?;
-        cluster.login().await?;
+        deadline.run(&step, Box::pin(cluster.login())).await?;
         let begun = Instant::now();
-        let answer = cluster.defragment().await;
+        let answer = deadline.run(&step, async { Ok(cluster.defragment().await) }).await?;
         let took = GoDuration::from_std(begun.elapsed());
         if let Err(err) = answer {
             let words = "Failed to defragment etcd member";
-            let shown = redact::endpoint(&endpoint);
             cx.warn(&err, &format!("{words}[{shown}]. took {took}. ({err})"));
             failed = true;
         } else {
@@ -101,23 +118,47 @@ pub async fn run(args: &Args, cx: &mut Context) -> Result<()> {
 }
 
 /// Defragments all members while the cluster stays available.
-async fn defragment_rolling(flags: &rolling::Flags, cx: &mut Context) -> Result<()> {
-    let mut options = flags.options(None, cx)?;
+async fn defragment_rolling(
+    flags: &rolling::Flags,
+    timeout: Option<GoDuration>,
+    cx: &mut Context,
+) -> Result<()> {
+    let mut options = flags.options(Defaults::ROLLING, cx)?;
     let format = cx.set_output(&Format::FOR_FACTS)?;
-    let (members, states) = flags.members(&mut options, cx).await?;
-    let mut rolling = Rolling::new(&members, &options, &states);
-    if flags.dry_run {
-        cx.print(&Reply::Items(rolling::plan(&rolling, &states)))?;
-        rolling::confirm_dry_run();
-        return Ok(());
-    }
-    let done = rolling::run(&mut rolling, states, format, cx).await;
-    cx.print(&Reply::Items(rolling::results(&rolling.turns)))?;
-    done
+    let mut supervisor = Supervisor::start(timeout, cx).await?;
+    let checking = flags.members(Defaults::ROLLING, &mut options, cx);
+    let (members, states) = match supervisor.run("waiting for healthy members", checking).await {
+        Ok(found) => found,
+        Err(err) => return supervisor.finish(Err(err)),
+    };
+    let lock = Lock::new(&members);
+    let work = async {
+        if flags.dry_run {
+            let rolling = Rolling::new(&members, &lock, &options, &states);
+            cx.print(&Reply::Items(report::plan(&rolling, &states)))?;
+            report::confirm_dry_run(&rolling).await;
+            return Ok(());
+        }
+        let states = rolling::settled_states(&members, &lock, &options, &mut supervisor).await?;
+        let mut rolling = Rolling::new(&members, &lock, &options, &states);
+        let done = rolling::run(&mut rolling, states, &mut supervisor, format, cx).await;
+        cx.print(&Reply::Items(report::results(&rolling.turns)))?;
+        if format == Format::Simple {
+            output::print_text(&report::summary(&rolling.turns))?;
+        }
+        done
+    };
+    let result = work.await;
+    lock.release().await;
+    supervisor.finish(result)
 }
 
-async fn defragment_data_dir(data_dir: &Path, timeout: GoDuration, cx: &Context) -> Result<()> {
-    let limit = timeout.as_std().filter(|time| !time.is_zero());
+async fn defragment_data_dir(
+    data_dir: &Path,
+    timeout: Option<GoDuration>,
+    cx: &Context,
+) -> Result<()> {
+    let limit = timeout.map_or(Some(LOCK_TIMEOUT), GoDuration::as_std);
     let dir = data_dir.to_owned();
     let summarizes = summarizes(cx);
     let done = run_until_stopped(move |stop| {

@@ -1,22 +1,22 @@
-//! Flags and output that `defrag --rolling` and `maintain` share.
+//! Flags and steps that `defrag --rolling` and `maintain` share.
 
 use std::time::Duration;
 
+use super::report::print_event;
+use super::supervisor::Supervisor;
 use crate::arg::{self, Bytes};
 use crate::cmd::member::MemberRef;
 use crate::context::Context;
-use crate::error::{Error, Result};
+use crate::error::{Error, Exit, Result};
 use crate::go::duration::GoDuration;
 use crate::go::quote::quote;
-use crate::go::redact;
 use crate::go::size::bytes;
+use crate::operate::exclusion::Lock;
 use crate::operate::members::{Identity, Members, State};
-use crate::operate::rolling::{Event, Options, Outcome, Role, Rolling, Turn};
+use crate::operate::rolling::{Event, Options, Rolling};
 use crate::operate::rule::{self, Rule};
-use crate::operate::{DEFAULT_QUOTA_BYTES, gate};
+use crate::operate::{DEFAULT_QUOTA_BYTES, compaction, gate};
 use crate::output::{self, Format};
-use crate::reply::{Fact, Value};
-use crate::terminal::{self, SignalListener};
 
 const HEADING: &str = "Rolling defragmentation";
 
@@ -35,9 +35,9 @@ pub struct Flags {
     /// Defragment only these members: IDs, names or URLs
     #[arg(long, help_heading = HEADING, value_name = "MEMBER,…", value_delimiter = ',')]
     only: Vec<Bytes>,
-    /// Transfer the leadership of the leader first
-    #[arg(long, help_heading = HEADING, value_name = "BOOL", default_value_t = true, hide_possible_values = true, action = clap::ArgAction::Set)]
-    move_leader: bool,
+    /// Transfer the leadership of the leader first [default: true]
+    #[arg(long, help_heading = HEADING, value_name = "BOOL", hide_possible_values = true, action = clap::ArgAction::Set)]
+    move_leader: Option<bool>,
     /// Pause between two members
     #[arg(long, help_heading = HEADING, value_name = "DURATION", default_value = "0s", value_parser = arg::duration)]
     wait_between: GoDuration,
@@ -45,10 +45,15 @@ pub struct Flags {
     #[arg(long, help_heading = HEADING, value_name = "DURATION", value_parser = arg::duration)]
     gate_timeout: Option<GoDuration>,
     /// Continue with the next member after a failure
+    #[arg(long, help_heading = HEADING, value_name = "BOOL", hide_possible_values = true, action = clap::ArgAction::Set)]
+    continue_on_error: Option<bool>,
+    /// Accept that requests wait, with one or two voting members
+    ///
+    /// Two voting members are refused without this flag, because a quorum needs both. A single one only causes a warning.
     #[arg(long, help_heading = HEADING)]
-    continue_on_error: bool,
+    allow_downtime: bool,
     /// Quota for rules, such as 8Gi, instead of the members' own
-    #[arg(long, help_heading = HEADING, value_name = "SIZE", value_parser = rule::size)]
+    #[arg(long, help_heading = HEADING, value_name = "SIZE", value_parser = rule::quota)]
     quota: Option<u64>,
     /// Check everything and print the plan, but change nothing
     #[arg(long, help_heading = HEADING)]
@@ -58,7 +63,7 @@ pub struct Flags {
 }
 
 /// Flags of etcd-defrag, so that existing cron jobs work unchanged.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Default, PartialEq, clap::Args)]
 #[group(skip)]
 struct Aliases {
     /// The same as --rule
@@ -68,17 +73,41 @@ struct Aliases {
     #[arg(long, hide = true, value_name = "DURATION", value_parser = arg::duration)]
     wait_between_defrags: Option<GoDuration>,
     /// The same as --quota
-    #[arg(long, hide = true, value_name = "SIZE", value_parser = rule::size)]
+    #[arg(long, hide = true, value_name = "SIZE", value_parser = rule::quota)]
     etcd_storage_quota_bytes: Option<u64>,
     /// Accepted and ignored: no member is defragmented twice
-    #[arg(long, hide = true)]
-    exclude_localhost: bool,
+    #[arg(long, hide = true, value_name = "BOOL", action = clap::ArgAction::Set)]
+    exclude_localhost: Option<bool>,
     /// Accepted and ignored: all members must be healthy
-    #[arg(long, hide = true)]
-    skip_healthcheck_cluster_endpoints: bool,
+    #[arg(long, hide = true, value_name = "BOOL", action = clap::ArgAction::Set)]
+    skip_healthcheck_cluster_endpoints: Option<bool>,
+}
+
+/// What applies where no flag is set.
+#[derive(Clone, Copy, Debug)]
+pub struct Defaults {
+    /// The rule. If it is empty, every member is defragmented.
+    pub rule: &'static str,
+    pub move_leader: bool,
+    pub continue_on_error: bool,
+    /// Whether all members are selected, instead of those at the endpoints.
+    pub all_members: bool,
+}
+
+impl Defaults {
+    pub const ROLLING: Self =
+        Self { rule: "", move_leader: true, continue_on_error: false, all_members: true };
+    pub const ETCD_DEFRAG: Self =
+        Self { rule: "", move_leader: false, continue_on_error: true, all_members: false };
 }
 
 impl Flags {
+    /// Returns whether a flag is set that only etcd-defrag has.
+    #[must_use]
+    pub fn has_alias(&self) -> bool {
+        self.aliases != Aliases::default()
+    }
+
     /// Returns the first flag that is set, for commands that do not support it.
     #[must_use]
     pub fn first_given(&self) -> Option<&'static str> {
@@ -86,11 +115,12 @@ impl Flags {
         let given = [
             ("rule", self.rule.is_some() || aliases.defrag_rule.is_some()),
             ("only", !self.only.is_empty()),
-            ("move-leader", !self.move_leader),
+            ("move-leader", self.move_leader == Some(false)),
             ("wait-between", self.wait_between.as_std().is_some()),
             ("wait-between-defrags", aliases.wait_between_defrags.is_some()),
             ("gate-timeout", self.gate_timeout.is_some()),
-            ("continue-on-error", self.continue_on_error),
+            ("continue-on-error", self.continue_on_error == Some(true)),
+            ("allow-downtime", self.allow_downtime),
             ("quota", self.quota.or(aliases.etcd_storage_quota_bytes).is_some()),
             ("dry-run", self.dry_run),
         ];
@@ -99,37 +129,49 @@ impl Flags {
 
     /// Returns the options, without a selection of members. Called before connecting, so that invalid flags are
     /// reported first.
-    pub fn options(&self, default_rule: Option<&str>, cx: &Context) -> Result<Options> {
-        let rule = self.rule.as_deref().or(self.aliases.defrag_rule.as_deref()).or(default_rule);
+    pub fn options(&self, defaults: Defaults, cx: &Context) -> Result<Options> {
+        let rule = self.rule.as_deref().or(self.aliases.defrag_rule.as_deref());
+        let rule = Some(rule.unwrap_or(defaults.rule))
+            .filter(|rule| !rule.is_empty() || self.rule.is_some());
         let time = |time: GoDuration| time.as_std().unwrap_or(Duration::ZERO);
         Ok(Options {
             rule: rule.map(Rule::parse).transpose()?,
             only: Vec::new(),
-            move_leader: self.move_leader,
+            move_leader: self.move_leader.unwrap_or(defaults.move_leader),
             wait_between: time(self.aliases.wait_between_defrags.unwrap_or(self.wait_between)),
             gate_timeout: self.gate_timeout.map_or(GATE_TIMEOUT, time),
-            continue_on_error: self.continue_on_error,
+            continue_on_error: self.continue_on_error.unwrap_or(defaults.continue_on_error),
             quota: self.quota.or(self.aliases.etcd_storage_quota_bytes),
-            timeout: cx.stream_timeout(),
+            request_timeout: cx.stream_timeout(),
         })
     }
 
-    /// Connects to all members, and waits until they are healthy. Adds the selection of `--only` to the options.
+    /// Connects to all members, and waits until they are healthy. Adds the selected members to the options.
     ///
     /// # Errors
     /// The members are not healthy in time, or the user may not defragment them.
     pub async fn members(
         &self,
+        defaults: Defaults,
         options: &mut Options,
         cx: &mut Context,
     ) -> Result<(Members, Vec<State>)> {
         let members = Members::connect(cx).await?;
+        if !self.allow_downtime {
+            gate::check_redundancy(&members)?;
+        }
+        let states = gate::wait(&members, options.gate_timeout).await?;
         for member in &self.only {
             options.only.push(selected(member, &members, cx).await?);
         }
-        let states = gate::wait(&members, options.gate_timeout).await?;
+        if self.only.is_empty() && !defaults.all_members {
+            for endpoint in cx.endpoints().await? {
+                options.only.push(selected(&Bytes(endpoint.into_bytes()), &members, cx).await?);
+            }
+        }
         // Like a defragmentation, this requires the role root if authentication is enabled.
-        members.cluster.users().await?;
+        gate::retry(&members, options.gate_timeout, "the cluster", || members.cluster.users())
+            .await?;
         if options.rule.is_some() {
             warn_of_default_quota(&states, options);
         }
@@ -141,7 +183,10 @@ impl Flags {
 /// often reached at an address that it does not advertise.
 async fn selected(text: &Bytes, members: &Members, cx: &mut Context) -> Result<u64> {
     let has_id = |id| members.find(id).is_some();
-    let is_named = |member: &&Identity| !member.name.is_empty() && member.name.as_bytes() == text.0;
+    let is_named = |member: &&Identity| {
+        !text.0.is_empty()
+            && [member.name.as_bytes(), member.endpoint.as_bytes()].contains(&text.0.as_slice())
+    };
     let named = members.all.iter().map(|member| &member.identity).find(is_named);
     let unknown = || {
         Error::bad_args(format!("--only: no member {}", quote(&text.0)))
@@ -159,154 +204,59 @@ async fn selected(text: &Bytes, members: &Members, cx: &mut Context) -> Result<u
     }
 }
 
-/// Defragments the members and prints each event. A signal ends it.
+/// Waits until no member compacts any more, and returns their state with the sizes after that.
 ///
 /// # Errors
-/// The errors of [`Rolling::run`], or a signal.
+/// The members are not healthy in time.
+pub async fn settled_states(
+    members: &Members,
+    lock: &Lock<'_>,
+    options: &Options,
+    supervisor: &mut Supervisor,
+) -> Result<Vec<State>> {
+    let settle = async {
+        compaction::wait(members, options.gate_timeout).await?;
+        if options.rule.is_some() {
+            compaction::update_sizes(members, lock, options.gate_timeout).await?;
+        }
+        gate::wait(members, options.gate_timeout).await
+    };
+    supervisor.run("waiting for compactions and other jobs", settle).await
+}
+
+/// Defragments the members and prints each event.
+///
+/// # Errors
+/// The errors of [`Rolling::run`], the timeout, or a signal.
 pub async fn run(
     rolling: &mut Rolling<'_>,
     states: Vec<State>,
+    supervisor: &mut Supervisor,
     format: Format,
     cx: &mut Context,
 ) -> Result<()> {
-    let mut interruption = SignalListener::new();
+    supervisor.allow_pause(rolling.pauses());
     let mut report = |event: Event<'_>| print_event(&event, format, cx);
-    let signal = tokio::select! {
-        done = rolling.run(states, &mut report) => {
-            interruption.release();
-            return done;
-        }
-        signal = interruption.wait() => signal,
+    let work = async { Ok(rolling.run(states, &mut report).await) };
+    let mut ended = match supervisor.run("defragmenting the members", work).await {
+        Ok(done) => return done,
+        Err(ended) => ended,
     };
     let (current, rest) = rolling.unfinished();
-    if let Some(member) = current {
-        output::warn(&format!("{member} continues to defragment by itself"));
+    match current {
+        Some(member) if ended.exit == Exit::TimedOut => {
+            ended = ended.caused_by(format!(
+                "{member} has not finished; if it is running, it continues by itself"
+            ));
+        }
+        Some(member) => output::warn(&format!("{member} continues to defragment by itself")),
+        None => {}
     }
     if !rest.is_empty() {
         let rest: Vec<String> = rest.into_iter().map(Identity::short).collect();
         output::warn(&format!("not defragmented: {}", rest.join(", ")));
     }
-    rolling.release().await;
-    interruption.terminate(signal);
-    Err(Error::failure("interrupted"))
-}
-
-fn print_event(event: &Event<'_>, format: Format, cx: &mut Context) -> Result<()> {
-    let is_text = format == Format::Simple;
-    let took = |turn: &Turn| GoDuration::from_std(turn.took.unwrap_or_default());
-    match event {
-        // The same lines as the official client, because scripts search for them.
-        Event::Finished(turn) if is_text => output::print_text(&format!(
-            "Finished defragmenting etcd member[{}]. took {}\n",
-            turn.member.endpoint,
-            took(turn)
-        )),
-        Event::LeaderMoved { from, to } if is_text => {
-            output::print_text(&format!("Leadership transferred from {from:x} to {to:x}\n"))
-        }
-        Event::Started(turn) if terminal::is_interactive(std::io::stderr()) => {
-            let (size, seconds) = (bytes(turn.before.in_use), turn.estimated_seconds());
-            output::warn(&format!("defragmenting {}: {size}, about {seconds}s", turn.member));
-            Ok(())
-        }
-        Event::Started(_) | Event::Finished(_) | Event::LeaderMoved { .. } => Ok(()),
-        Event::Failed(turn, err) => {
-            let words = "Failed to defragment etcd member";
-            let shown = redact::endpoint(&turn.member.endpoint);
-            cx.warn(err, &format!("{words}[{shown}]. took {}. ({err})", took(turn)));
-            Ok(())
-        }
-        Event::Note(note) => {
-            output::warn(note);
-            Ok(())
-        }
-    }
-}
-
-/// Returns the result for each member.
-#[must_use]
-pub fn results(turns: &[Turn]) -> Vec<Vec<Fact>> {
-    turns.iter().map(result).collect()
-}
-
-fn result(turn: &Turn) -> Vec<Fact> {
-    let outcome = match turn.outcome {
-        Outcome::Defragmented => "defragmented",
-        Outcome::Skipped => "skipped",
-        Outcome::Failed => "failed",
-        Outcome::NotStarted => "not started",
-    };
-    let shown = match turn.outcome {
-        Outcome::Skipped => format!("{outcome}: {}", turn.reason),
-        _ => outcome.to_owned(),
-    };
-    let after = turn.after.filter(|_| turn.outcome == Outcome::Defragmented);
-    let freed = after.map(|after| turn.before.size.saturating_sub(after.size));
-    let took = turn.took.map(|took| u64::try_from(took.as_millis()).unwrap_or(u64::MAX));
-    let seconds = turn.took.map_or_else(String::new, |took| format!("{:.1}s", took.as_secs_f64()));
-    let mut facts = member(turn);
-    facts.extend([
-        size("db_size_before", "DBSizeBefore", "BEFORE", Some(turn.before.size)),
-        size("db_size_after", "DBSizeAfter", "AFTER", after.map(|after| after.size)),
-        Fact::hidden("in_use_after", "InUseAfter", number(after.map(|after| after.in_use))),
-        size("freed", "Freed", "FREED", freed),
-        Fact::new("took_ms", "TookMs", "TOOK", number(took), seconds),
-        Fact::new("result", "Result", "RESULT", Value::Text(outcome.to_owned()), shown),
-        Fact::hidden("reason", "Reason", Value::Text(turn.reason.clone())),
-    ]);
-    facts
-}
-
-/// Returns the planned action for each member.
-#[must_use]
-pub fn plan(rolling: &Rolling<'_>, states: &[State]) -> Vec<Vec<Fact>> {
-    let item = |turn: &Turn| {
-        let leads = turn.role == Role::Leader;
-        let successor = rolling.successor(turn.member.id, states).filter(|_| leads);
-        let skipped = rolling.skipped(&turn.member, &turn.before);
-        let (action, shown) = match (skipped, successor) {
-            (Some(reason), _) => ("skip", format!("skip: {reason}")),
-            (None, Some(to)) => {
-                let to = to.short();
-                ("defragment", format!("transfer leadership to {to}, then defragment"))
-            }
-            (None, None) => ("defragment", "defragment".to_owned()),
-        };
-        let mut facts = member(turn);
-        facts.extend([
-            size("db_size", "DBSize", "SIZE", Some(turn.before.size)),
-            size("free", "Free", "FREE", Some(turn.before.free())),
-            Fact::new("action", "Action", "ACTION", Value::Text(action.to_owned()), shown),
-            Fact::hidden("reason", "Reason", Value::Text(skipped.unwrap_or_default().to_owned())),
-        ]);
-        facts
-    };
-    rolling.turns.iter().map(item).collect()
-}
-
-/// Prints the last line of a dry run.
-pub fn confirm_dry_run() {
-    output::warn("nothing was changed (--dry-run)");
-}
-
-fn member(turn: &Turn) -> Vec<Fact> {
-    let Identity { id, name, endpoint, .. } = &turn.member;
-    let shown = turn.member.short();
-    let endpoint = redact::endpoint(endpoint);
-    vec![
-        Fact::new("name", "Name", "MEMBER", Value::Text(name.clone()), shown),
-        Fact::hidden("member_id", "MemberID", Value::Text(format!("{id:016x}"))),
-        Fact::text("endpoint", "Endpoint", "ENDPOINT", endpoint),
-        Fact::text("role", "Role", "ROLE", turn.role.name().to_owned()),
-    ]
-}
-
-fn number(number: Option<u64>) -> Value {
-    number.map_or(Value::None, |number| Value::Number(i64::try_from(number).unwrap_or(i64::MAX)))
-}
-
-fn size(name: &'static str, field: &'static str, column: &'static str, size: Option<u64>) -> Fact {
-    Fact::new(name, field, column, number(size), size.map_or_else(String::new, bytes))
+    Err(ended)
 }
 
 /// Warns that the default quota is assumed if members do not report theirs.

@@ -128,8 +128,11 @@ impl<'a> Cluster<'a> {
                 let urls = member.client_ur_ls.join(", ");
                 let detail = format!("{} does not respond at {urls}", display_name(member));
                 let remedy = match self.leader() {
+                    Some(_) if self.is_partly_reachable() => {
+                        "see the steps of its endpoint: the cluster works, so the member may only be unreachable from this machine".to_owned()
+                    }
                     Some(_) => format!(
-                        "see the steps of its endpoint; if it is lost, run `etcdctl member remove {id:x}`, then add a new member"
+                        "see the steps of its endpoint, and check on its machine whether it runs; only if its data is lost, run `etcdctl member remove {id:x}`, then add a new member"
                     ),
                     // Members cannot be removed without a quorum.
                     None => "see the steps of its endpoint; if a majority of members is lost, create a new cluster from a backup with `etcdctl snapshot restore`".to_owned(),
@@ -165,6 +168,24 @@ impl<'a> Cluster<'a> {
         self.members().iter().filter(|member| !member.is_learner).count()
     }
 
+    fn responding_voters(&self) -> usize {
+        let of_voters = |status: &&&StatusResponse| {
+            let id = member_id(status);
+            self.members().iter().any(|member| member.id == id && !member.is_learner)
+        };
+        let mut responding: Vec<u64> =
+            self.statuses.iter().filter(of_voters).map(|status| member_id(status)).collect();
+        responding.sort_unstable();
+        responding.dedup();
+        responding.len()
+    }
+
+    /// Returns whether a linearizable read proves that more members run than respond to this machine.
+    fn is_partly_reachable(&self) -> bool {
+        self.responding_voters() < operate::quorum(self.voters())
+            && answers(self.probes).any(|(_, answers)| matches!(answers.read, Some(Ok(_))))
+    }
+
     fn leader(&self) -> Option<u64> {
         self.statuses.iter().map(|status| status.leader).find(|&leader| leader != 0)
     }
@@ -178,15 +199,7 @@ impl<'a> Cluster<'a> {
         let fastest: Option<&Duration> = reads().filter_map(|(_, read)| read.as_ref().ok()).min();
         let leader = self.leader();
         let voters = self.voters();
-        let of_voters = |status: &&&StatusResponse| {
-            let id = member_id(status);
-            self.members().iter().any(|member| member.id == id && !member.is_learner)
-        };
-        let mut responding: Vec<u64> =
-            self.statuses.iter().filter(of_voters).map(|status| member_id(status)).collect();
-        responding.sort_unstable();
-        responding.dedup();
-        let (responding, needed) = (responding.len(), operate::quorum(voters));
+        let (responding, needed) = (self.responding_voters(), operate::quorum(voters));
         let counted = match voters {
             0 => String::new(),
             1 if responding == 1 => "; the only voting member responds".to_owned(),
@@ -201,11 +214,11 @@ impl<'a> Cluster<'a> {
             }
             let remedy = match responding.checked_sub(needed) {
                 Some(spare) => format!(
-                    "restart the other members: the cluster loses its quorum if {} more fail",
+                    "start the other members if they are not running: without them, the cluster loses its quorum if {} more fail",
                     spare + 1
                 ),
                 None => {
-                    "restart the other members, or make them reachable from this machine".to_owned()
+                    "the read proves that a quorum is running: to check the other members, make them reachable from this machine, and pass their addresses with --endpoints".to_owned()
                 }
             };
             return Row::warn(STEP, TARGET, detail).remedy(remedy);
@@ -244,8 +257,13 @@ impl<'a> Cluster<'a> {
                     let full = Rejection::NoSpace { size: 0, in_use: 0, quota: 0 };
                     Cause::Rejected(full).hint().unwrap_or_default()
                 }
+                // The server could not tell which member differs.
+                "CORRUPT" if alarm.member == 0 => {
+                    "find the members that differ with `etcdctl endpoint hashkv --cluster --locate`"
+                        .to_owned()
+                }
                 "CORRUPT" => format!(
-                    "its data differs from that of the other members: compare with `etcdctl endpoint hashkv --cluster --compare`, replace the member (`etcdctl member remove {:x}`, `etcdctl member add`, start it with an empty data directory), then run `etcdctl alarm disarm`",
+                    "compare the members with `etcdctl endpoint hashkv --cluster --compare`; if this one differs from the majority, replace it (`etcdctl member remove {:x}`, `etcdctl member add`, start it with an empty data directory), then run `etcdctl alarm disarm`",
                     alarm.member
                 ),
                 _ => "this alarm is unknown: check the member's log".to_owned(),

@@ -17,6 +17,7 @@ use crate::error::{Error, Exit, Result};
 use crate::go::duration::GoDuration;
 use crate::go::redact;
 use crate::listing::{Column, Value};
+use crate::operate::deadline::Deadline;
 use crate::output::Format;
 use crate::reply::{Answer, FromEndpoint, Health, Reply};
 use crate::source::NamedSource;
@@ -101,6 +102,9 @@ enum Command {
         /// Do not ask before each member is hashed many times
         #[arg(long)]
         yes: bool,
+        /// Stop a comparison after this time, with exit status 124
+        #[arg(long, value_name = "DURATION", value_parser = arg::duration)]
+        timeout: Option<GoDuration>,
     },
 }
 
@@ -121,7 +125,9 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
             // The official client prints no error message here.
             failure.map_or(Ok(()), |_| Err(Error::failure("")))
         }
-        Command::Hashkv { rev, comparison, snapshot, yes, .. } if comparison.is_requested() => {
+        Command::Hashkv { rev, comparison, snapshot, yes, timeout, .. }
+            if comparison.is_requested() =>
+        {
             let out = cx.output(&Format::FOR_FACTS)?;
             let options = comparison.options(rev, yes);
             let compared = async {
@@ -133,10 +139,19 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
                 }
                 compare::run(&members, files, options, out, cx).await
             };
-            Box::pin(compared).await.map_err(Error::trouble)
+            let deadline = Deadline::after(timeout.and_then(GoDuration::as_std));
+            deadline.run("comparing the members", Box::pin(compared)).await.map_err(Error::trouble)
         }
-        Command::Hashkv { snapshot, yes, .. } if yes || !snapshot.is_empty() => {
-            let flag = if yes { "yes" } else { "snapshot" };
+        Command::Hashkv { snapshot, yes, timeout, .. }
+            if yes || timeout.is_some() || !snapshot.is_empty() =>
+        {
+            let flag = if yes {
+                "yes"
+            } else if timeout.is_some() {
+                "timeout"
+            } else {
+                "snapshot"
+            };
             Err(Error::bad_args(format!("--{flag} needs --compare or --locate")))
         }
         Command::Hashkv { rev, .. } => {

@@ -256,13 +256,26 @@ impl MemberRef {
             Self::Name(name, err) => (name, err),
         };
         let unknown = Error::bad_args(words(err));
-        let Ok(answer) = cx.cluster().await?.members(true).await else {
-            return Err(unknown);
-        };
-        let members = answer.message.members;
         let name = name.0;
-        let mut matching =
-            members.iter().filter(|member| !name.is_empty() && member.name.as_bytes() == name);
+        let has_name = |member: &&Member| !name.is_empty() && member.name.as_bytes() == name;
+        let cluster = cx.cluster().await?;
+        // Only the first list is current, but only the second is available without a leader.
+        let members = match tokio::join!(cluster.members(true), cluster.members(false)) {
+            (Ok(current), _) => current.message.members,
+            (Err(err), Ok(local))
+                if local.message.members.iter().any(|member| has_name(&member)) =>
+            {
+                return Err(err);
+            }
+            (Err(err), _) => {
+                let why = format!("could not look up the name {}: {err}", quote(&name));
+                return Err(err
+                    .caused_by(why)
+                    .map_message(|_| unknown.message().to_owned())
+                    .exit(unknown.exit));
+            }
+        };
+        let mut matching = members.iter().filter(has_name);
         let quoted = || quote(&name);
         match (matching.next(), matching.next()) {
             (Some(member), None) => Ok(member.id),

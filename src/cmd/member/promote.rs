@@ -31,7 +31,7 @@ const NO_RESPONSE: &str = "it does not respond";
 /// Promotes a learner once it is in sync with the leader.
 ///
 /// # Errors
-/// [`Exit::TimedOut`] if it is not in sync in time.
+/// [`Exit::TimedOut`] if it is not in sync in time, or the last error if the cluster could not tell by then.
 pub async fn when_synced(member: &[Bytes], limit: GoDuration, cx: &mut Context) -> Result<()> {
     let named = member_ref(member)?;
     cx.set_output(&Format::WITHOUT_RAW)?;
@@ -48,14 +48,18 @@ pub async fn when_synced(member: &[Bytes], limit: GoDuration, cx: &mut Context) 
     let watched = terminal::is_interactive(std::io::stderr());
     let (begun, mut reported) = (Instant::now(), Instant::now());
     let Answer { message, bytes } = loop {
-        match cluster.member_promote(id).await {
+        let refusal = match cluster.member_promote(id).await {
             Ok(answer) => break answer,
             // Also if an earlier attempt was applied without a response.
             Err(err) if err.message() == NO_LEARNER => break voter(id, &cluster).await?,
             Err(err) if err.message() != BEHIND && !err.is_transient() => return Err(err),
-            Err(_) => {}
-        }
+            Err(err) => err,
+        };
         if begun.elapsed() >= limit {
+            // Only the leader knows whether a learner is in sync.
+            if refusal.message() != BEHIND {
+                return Err(refusal);
+            }
             let progress = progress(id, &cluster, cx).await;
             let words = format!("timed out waiting for {id:x} to be in sync: {progress}");
             return Err(Error::new(Exit::TimedOut, words));
@@ -109,6 +113,7 @@ async fn request_progress(id: u64, cluster: &Cluster, cx: &mut Context) -> Strin
             let (applied, newest) = (learner.message.raft_applied_index, other.message.raft_index);
             format!("raft index {applied} of {newest}")
         }
-        _ => NO_RESPONSE.to_owned(),
+        (Ok(_), Err(_)) => "the members do not respond".to_owned(),
+        (Err(_), _) => NO_RESPONSE.to_owned(),
     }
 }

@@ -157,7 +157,7 @@ async fn poll(
     loop {
         let look = async {
             // Listed each time, because members may be added, removed or updated.
-            match Members::of(cluster, timeout, cx).await {
+            match Members::of(cluster, timeout..=timeout.max(end / 4), cx).await {
                 Ok(members) => members.states().await,
                 Err(_) => Vec::new(),
             }
@@ -200,7 +200,10 @@ fn summary(states: &[State]) -> String {
     }
     let voters: Vec<&State> = states.iter().filter(|state| !state.of.is_learner).collect();
     let responding = voters.iter().filter(|state| state.status.is_ok()).count();
-    let leader = states.iter().find(|state| state.leads());
+    // The leader may be unreachable from here.
+    let named = || states.iter().filter_map(|state| Some(state.status.as_ref().ok()?.leader));
+    let is_named = |state: &&State| named().any(|id| id != 0 && id == state.of.id);
+    let leader = states.iter().find(|state| state.leads()).or_else(|| states.iter().find(is_named));
     let leader =
         leader.map_or("no leader".to_owned(), |state| format!("{} leads", state.of.short()));
     let alarms =

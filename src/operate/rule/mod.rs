@@ -3,12 +3,15 @@
 
 mod parse;
 
-use self::parse::{Fault, Name, Node, Operator, constant, rule};
+use self::parse::{EXCESSIVE_SHARE, Fault, Name, Node, Operator, constant, rule};
 use crate::error::Error;
 
 /// A condition on the size of a database.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Rule(Node);
+
+/// The quota of a server that has none.
+pub const NO_QUOTA: u64 = u64::MAX;
 
 /// The variables of a rule, in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -35,7 +38,8 @@ impl Rule {
         rule(text).map(Self).map_err(|Fault { at, why }| {
             let column = text.get(..at).unwrap_or(text).chars().count();
             Error::bad_args(format!("invalid rule: {why}"))
-                .caused_by(format!("{text}\n{}^", " ".repeat(column)))
+                .caused_by(text)
+                .caused_by(format!("{}^", " ".repeat(column)))
         })
     }
 
@@ -46,11 +50,17 @@ impl Rule {
     }
 }
 
-/// Parses a size such as `8Gi`, in bytes.
+/// Parses a quota such as `8Gi`, in bytes. As for etcd, -1 is no quota.
 ///
 /// # Errors
-/// The text is not a positive number.
-pub fn size(text: &str) -> Result<u64, String> {
+/// The text is not a size.
+pub fn quota(text: &str) -> Result<u64, String> {
+    if text == "-1" {
+        return Ok(NO_QUOTA);
+    }
+    if text.ends_with('%') {
+        return Err("expected a size such as 8Gi".to_owned());
+    }
     let number = constant(text)?;
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "checked above")]
     Ok(number as u64)
@@ -59,9 +69,10 @@ pub fn size(text: &str) -> Result<u64, String> {
 /// Parses a share such as `90%` or `0.9`.
 ///
 /// # Errors
-/// The text is not a positive number.
+/// The text is not a number from 0 to 1.
 pub fn share(text: &str) -> Result<f64, String> {
-    constant(text)
+    let share = constant(text)?;
+    if share > 1.0 { Err(EXCESSIVE_SHARE.to_owned()) } else { Ok(share) }
 }
 
 /// Evaluates a node. Conditions are 1 or 0.
@@ -164,15 +175,18 @@ mod tests {
         assert!(rule(&"(".repeat(1000)).unwrap_err().why.contains("too deeply"));
         assert!(rule(&"1<1||".repeat(1000)).unwrap_err().why.contains("too long"));
         let error = Rule::parse("1 > ü").unwrap_err();
-        assert_eq!((error.causes(), error.exit.code()), (&["1 > ü\n    ^".to_owned()][..], 128));
+        assert_eq!(
+            (error.causes(), error.exit.code()),
+            (&["1 > ü".to_owned(), "    ^".to_owned()][..], 128)
+        );
     }
 
     #[test]
     fn sizes_and_shares_accept_units() {
-        assert_eq!((size("8Gi"), size("16MiB"), size("3")), (Ok(8 << 30), Ok(16 << 20), Ok(3)));
+        assert_eq!((quota("8Gi"), quota("16MiB"), quota("3")), (Ok(8 << 30), Ok(16 << 20), Ok(3)));
         assert_eq!((share("90%"), share("0.9")), (Ok(0.9), Ok(0.9)));
-        for wrong in ["", "-1", "8 Gi", "x", "1Q", "1.2.3"] {
-            assert!(size(wrong).is_err(), "{wrong}");
+        for wrong in ["", "-2", "90%", "8 Gi", "x", "1Q", "1.2.3"] {
+            assert!(quota(wrong).is_err(), "{wrong}");
         }
     }
 }

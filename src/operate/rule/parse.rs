@@ -92,6 +92,8 @@ const UNITS: [(&str, f64); 9] = [
     ("T", 1e12),
 ];
 
+pub const EXCESSIVE_SHARE: &str = "a share cannot exceed 100%: write it like 90% or 0.9";
+
 /// Maximum depth of nested parentheses and unary operators.
 const MAX_DEPTH: usize = 64;
 
@@ -204,6 +206,14 @@ impl<'a> Parser<'a> {
                 return Err(Fault { at: begins, why: "division by zero".to_owned() });
             }
             kind = if *precedence < 5 { Kind::Boolean } else { Kind::Number };
+            if kind == Kind::Boolean
+                && let (Node::Name(Name::QuotaUsage), share) | (share, Node::Name(Name::QuotaUsage)) =
+                    (&left, &right)
+                && share.is_constant()
+                && value(share, &Sizes::default()) > 1.0
+            {
+                return Err(Fault { at, why: EXCESSIVE_SHARE.to_owned() });
+            }
             left = Node::Binary(*operator, Box::new((left, right)));
         }
         self.depth -= 1;

@@ -1,12 +1,12 @@
 //! `maintain`.
 
 use super::{
-    MEBIBYTE, column, error, full_cluster, join_learner, json, make_free_space, ours, sizes,
-    wait_for_commits,
+    MEBIBYTE, column, error, full_cluster, join_learner, json, make_free_space, ours, raise_alarm,
+    run_at, sizes, wait_for_commits, with_endpoints,
 };
 use crate::quorum::{leader, wait_for};
 use crate::support::etcd::Cluster;
-use crate::support::{Run, SERVERS, servers, words};
+use crate::support::{Etcd, Fake, Run, SERVERS, servers, words};
 
 #[test]
 fn maintain_makes_a_full_cluster_writable_on_every_server() {
@@ -41,9 +41,7 @@ fn maintain_fails_if_the_cluster_remains_full() {
     assert_eq!(outcome.status, 1, "{outcome}");
     assert!(error(&outcome).ends_with(" still exceeds its quota"), "{outcome}");
     assert!(
-        outcome
-            .said()
-            .contains("hint: compact the history with `etcdctl maintain --keep N`, delete keys"),
+        outcome.said().contains("hint: raise --quota-backend-bytes of the servers, or delete keys"),
         "{outcome}"
     );
 }
@@ -150,4 +148,127 @@ fn the_variables_of_etcd_defrag_set_the_flags_of_maintain() {
         "invalid value \"perhaps\" in the variable ETCD_DEFRAG_MOVE_LEADER: strconv.ParseBool: parsing \"perhaps\": invalid syntax",
     );
     assert_eq!(with("get key", "ETCD_DEFRAG_MOVE_LEADER", "perhaps").stdout, b"");
+}
+
+#[test]
+fn flags_and_variables_of_etcd_defrag_imply_its_defaults() {
+    let cluster = Cluster::start(3);
+    let first = leader(&cluster);
+    let member = &cluster.members[first];
+    raise_alarm(member, "NOSPACE");
+    let at_leader =
+        |flags: &str| with_endpoints(&member.endpoint(), &format!("maintain -w json {flags}"));
+    let only_leader = ["skipped", "skipped", "defragmented"];
+    for (run, expected) in [
+        (at_leader("--compaction=false"), only_leader),
+        (at_leader("--etcd-defrag"), only_leader),
+        (at_leader("").env("ETCD_DEFRAG_DRY_RUN", "false"), only_leader),
+        (at_leader("--cluster --defrag-rule="), ["defragmented"; 3]),
+    ] {
+        let outcome = run.outcome().assert_succeeds();
+        let report = json(&outcome);
+        assert_eq!(column(&report["members"], "result"), expected, "{outcome}");
+        assert_eq!(report["alarms"][0], format!("m{first}"), "{outcome}");
+        assert_eq!(leader(&cluster), first, "{outcome}");
+    }
+    let report = json(&at_leader("--cluster --etcd-defrag=false").outcome().assert_succeeds());
+    assert_eq!(column(&report["members"], "result"), ["skipped"; 3]);
+    assert_eq!(report["disarmed"][0], format!("m{first}"));
+}
+
+#[test]
+fn shares_over_100_percent_are_refused() {
+    let nowhere = Fake::refusing();
+    for flags in [
+        "--disarm-below 90",
+        "--disarm-below 101%",
+        "--disalarm-threshold 1.5",
+        "--rule dbQuotaUsage>80",
+        "--defrag-rule 120%<=dbQuotaUsage",
+    ] {
+        let outcome = with_endpoints(&nowhere.endpoint(), &format!("maintain {flags}")).outcome();
+        assert!(error(&outcome).contains("a share cannot exceed 100%"), "{outcome}");
+    }
+}
+
+#[test]
+fn a_negative_quota_is_no_quota() {
+    // The first reports it in its metrics, the second in its status.
+    for minor in servers::here(&["3.4", "3.7"]) {
+        let etcd =
+            Etcd::version_with(minor, &["--quota-backend-bytes=-1"]).expect("no such server");
+        raise_alarm(&etcd, "NOSPACE");
+        // Even an empty database exceeds this share of the default quota.
+        let outcome = run_at(&etcd, "maintain --rule dbQuotaUsage>0.0001% --disarm-below 0.0001%");
+        let text = outcome.text();
+        assert!(text.ends_with("0 B freed; no quota; no active alarms\n"), "{outcome}");
+        assert!(text.contains("skipped") && outcome.stderr.is_empty(), "{outcome}");
+    }
+}
+
+#[test]
+fn a_database_near_its_quota_is_rewritten_only_if_that_frees_space() {
+    let etcd = Etcd::start();
+    for key in 0..80 {
+        etcd.put(format!("{}/{key}", key % 2).as_bytes(), &vec![b'v'; 50_000]);
+    }
+    run_at(&etcd, "defrag").assert_succeeds();
+    let maintain = || run_at(&etcd, "maintain --quota 4.5M --keep 0").assert_succeeds().text();
+    let text = maintain();
+    assert!(text.contains("skipped: nothing to free"), "{text}");
+    run_at(&etcd, "del --prefix 0/").assert_succeeds();
+    let text = maintain();
+    assert!(text.contains("Finished defragmenting"), "{text}");
+}
+
+#[test]
+fn maintain_waits_for_the_compaction_of_each_member() {
+    let mut cluster = Cluster::start(3);
+    let prefix = if servers::any() < "3.6" { "experimental-" } else { "" };
+    cluster.members[2].restart_with(&[&format!("--{prefix}compaction-batch-limit=1")]);
+    let member = &cluster.members[leader(&cluster)];
+    // The slow member pauses 10 ms after each of these, and frees nothing meanwhile.
+    for key in 0..200 {
+        member.put(&[key], b"");
+    }
+    for _ in 0..4 {
+        member.put(b"large", &vec![b'v'; MEBIBYTE]);
+    }
+    ours(&cluster, "defrag --cluster").assert_succeeds();
+    let outcome = ours(&cluster, "maintain --keep 0 --rule dbSizeInUse<2Mi -w json");
+    assert_eq!(column(&json(&outcome)["members"], "result"), ["defragmented"; 3], "{outcome}");
+}
+
+#[test]
+fn a_lease_that_may_expire_during_a_defragmentation_is_reported_first() {
+    // The minimum TTL depends on the election timeout.
+    let etcd = Etcd::with(&["--heartbeat-interval=50", "--election-timeout=500"]);
+    etcd.grant(1, 600);
+    let text = run_at(&etcd, "defrag --rolling").assert_succeeds().said();
+    assert!(!text.contains("lease"), "{text}");
+    for line in ["defrag --rolling", "maintain --rule dbSize>0 --dry-run"] {
+        // On a busy machine, the lease may expire too early.
+        wait_for(|| {
+            etcd.grant(0, 1);
+            let text = run_at(&etcd, line).assert_succeeds().said();
+            text.lines().next()?.contains("the shortest lease has a TTL of 1s").then_some(())
+        });
+    }
+}
+
+#[test]
+fn keeping_more_revisions_than_the_history_has_is_not_an_error() {
+    let etcd = Etcd::start();
+    etcd.put(b"key", b"value");
+    run_at(&etcd, "maintain --keep 10000 --allow-downtime").assert_succeeds();
+    let assert_does_nothing = |line| {
+        let outcome = run_at(&etcd, line).assert_succeeds();
+        assert!(
+            outcome.stdout.is_empty() && outcome.said().starts_with("nothing to compact"),
+            "{outcome}"
+        );
+    };
+    assert_does_nothing("compaction -10000");
+    run_at(&etcd, "compaction latest").assert_prints("compacted revision 2\n");
+    assert_does_nothing("compaction -1");
 }

@@ -4,18 +4,20 @@
 mod compare;
 mod conditions;
 mod confirm;
+pub mod faults;
 mod lock;
 mod maintain;
 mod resume;
 mod rolling;
 mod wait;
 
+use std::net::SocketAddr;
 use std::thread::sleep;
 use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::quorum::leader;
+use crate::quorum::{leader, status, wait_for};
 use crate::support::etcd::Cluster;
 use crate::support::{Etcd, Outcome, Run, retry_until_success, words};
 
@@ -45,13 +47,32 @@ fn with_endpoints(endpoints: &str, line: &str) -> Run {
 }
 
 /// Starts a learner with the name `m3`.
-fn join_learner(cluster: &mut Cluster) {
+pub fn join_learner(cluster: &mut Cluster) {
     let endpoints = cluster.endpoints();
     cluster.join(|url| {
         let add =
             ["--endpoints", &endpoints, "member", "add", "m3", "--learner", "--peer-urls", url];
         retry_until_success(|| Run::ours(add).outcome()).text()
     });
+}
+
+/// Restarts a member with another client URL, and waits until all members know it.
+pub fn advertise(cluster: &mut Cluster, member: usize, address: SocketAddr) {
+    let old = format!("{}\"", cluster.members[member].endpoint());
+    cluster.members[member].restart_with(&[&format!("--advertise-client-urls=http://{address}")]);
+    for member in &cluster.members {
+        wait_for(|| {
+            member.asked("/v3/cluster/member/list", "{}").ok().filter(|all| !all.contains(&old))
+        });
+    }
+    leader(cluster);
+}
+
+/// Raises an alarm of a member, with the request that the member itself uses.
+pub fn raise_alarm(member: &Etcd, alarm: &str) {
+    let id = &wait_for(|| status(member))["header"]["member_id"];
+    let request = format!(r#"{{"action":"ACTIVATE","memberID":{id},"alarm":"{alarm}"}}"#);
+    member.ask("/v3/maintenance/alarm", &request);
 }
 
 /// Writes more raft entries than a member may lag behind.

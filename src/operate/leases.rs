@@ -1,0 +1,31 @@
+//! Leases that a defragmentation puts at risk: a client that uses only one member cannot renew them meanwhile.
+
+use tokio::task::JoinSet;
+
+use super::exclusion;
+use crate::cluster::Cluster;
+
+/// Maximum number of leases whose TTL is requested. The leader lists those first that expire first.
+const MAX_LEASES: usize = 200;
+
+/// Returns the shortest TTL that a lease was granted with, in seconds. Leases that cannot be read are left out, because
+/// the result is only for a warning.
+pub async fn shortest_ttl(leader: &Cluster) -> Option<u64> {
+    let leases = leader.leases().await.ok()?.message.leases;
+    let ids = leases.iter().map(|lease| lease.id).filter(|&id| id != exclusion::LEASE);
+    let mut requests = JoinSet::new();
+    for id in ids.take(MAX_LEASES) {
+        let leader = leader.clone();
+        requests.spawn(async move { leader.lease_time_to_live(id, false).await });
+    }
+    let leases = requests.join_all().await.into_iter().flatten();
+    let ttls = leases.filter_map(|lease| u64::try_from(lease.message.granted_ttl).ok());
+    ttls.filter(|&ttl| ttl > 0).min()
+}
+
+/// Returns whether a lease can expire during an outage. Both are in seconds. Clients renew a lease after a third of its
+/// TTL, so only two thirds may be left.
+#[must_use]
+pub fn can_expire(ttl: u64, outage: u64) -> bool {
+    outage.saturating_mul(3) >= ttl.saturating_mul(2)
+}
