@@ -75,7 +75,7 @@ pub enum Rejection {
     },
     /// The member has no leader.
     NoLeader,
-    /// The database has reached its quota. Sizes are in bytes, or 0 if unknown.
+    /// A NOSPACE alarm is active. Sizes are in bytes, or 0 if unknown. `u64::MAX` is no quota.
     NoSpace { size: u64, in_use: u64, quota: u64 },
     /// The requested revision has been compacted. `oldest` can still be read.
     Compacted { oldest: Option<i64> },
@@ -92,6 +92,13 @@ pub struct PermittedRanges {
     pub ranges: String,
     /// A command that reads one of the ranges.
     pub command: Option<String>,
+}
+
+/// Returns whether a database is so far below its quota that it cannot be the reason for an alarm any more.
+fn has_space(size: u64, quota: u64) -> bool {
+    // A request counts toward the quota before it is stored. Clients send at most this much by default.
+    const LARGEST_REQUEST_BYTES: u64 = 2 << 20;
+    size > 0 && size.saturating_add(LARGEST_REQUEST_BYTES) < quota / 10 * 9
 }
 
 impl Rejection {
@@ -119,7 +126,10 @@ impl Rejection {
                 "`etcdctl role grant-permission ROLE read|write|readwrite KEY [END]` permits it"
             }
             Self::NoLeader => {
-                "check the members with `etcdctl endpoint status --cluster`; without a leader, only `get --consistency=s` works"
+                "check the members with `etcdctl doctor`, and start those that are not running; without a leader, only `get --consistency=s` works"
+            }
+            Self::NoSpace { size, quota, .. } if has_space(*size, *quota) => {
+                "if the other members have space too, run `etcdctl alarm disarm`; `etcdctl maintain` checks that first"
             }
             Self::NoSpace { .. } => {
                 "run `etcdctl maintain`: it defragments the members and disarms the alarm; unless Kubernetes compacts the history, add --keep N to keep only the last N revisions"
@@ -159,6 +169,16 @@ impl fmt::Display for Rejection {
             }
             Self::NoLeader => {
                 f.write_str("the cluster has no leader: a majority of its members is unavailable")
+            }
+            Self::NoSpace { quota: u64::MAX, .. } => {
+                f.write_str("a NOSPACE alarm is still active, although this member has no quota")
+            }
+            Self::NoSpace { size, quota, .. } if has_space(*size, *quota) => {
+                let (size, quota) = (bytes(*size), bytes(*quota));
+                write!(
+                    f,
+                    "a NOSPACE alarm is still active, although this member uses only {size} of {quota}"
+                )
             }
             Self::NoSpace { size, in_use, quota, .. } => {
                 let used = format!("{} of it in use", bytes(*in_use));

@@ -125,7 +125,7 @@ impl Cluster {
                 Rejection::NoSpace {
                     size: positive(status.db_size),
                     in_use: positive(status.db_size_in_use),
-                    quota: positive(status.db_size_quota),
+                    quota: self.quota(&status).await,
                 }
             }
             Some("mvcc: required revision has been compacted") => {
@@ -167,6 +167,19 @@ impl Cluster {
             what: wanted.map(|wanted| wanted.to_string()),
             permitted,
         }
+    }
+
+    /// Returns the quota for [`Rejection::NoSpace`]. Servers before 3.6 report it only in their metrics.
+    async fn quota(&self, status: &StatusResponse) -> u64 {
+        #[expect(clippy::cast_possible_truncation, reason = "a size")]
+        let quota = match status.db_size_quota {
+            0 => {
+                let cluster = self.with_timeout(DIAGNOSIS_TIMEOUT);
+                cluster.metric("etcd_server_quota_backend_bytes").await.unwrap_or(0.0) as i64
+            }
+            quota => quota,
+        };
+        u64::try_from(quota).unwrap_or(u64::MAX)
     }
 
     /// Returns the status of the member that responded last.

@@ -23,6 +23,7 @@ pub struct FailedRequest {
 pub struct RequiredPermissions {
     /// Describes the access. Follows "may not".
     verb: &'static str,
+    /// Empty if the request does not name the keys.
     pub ranges: Vec<KeyRange>,
     /// The permission for all ranges, if it is the same for each.
     pub access: Option<Access>,
@@ -51,6 +52,9 @@ impl Access {
 
 impl std::fmt::Display for RequiredPermissions {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        if self.ranges.is_empty() {
+            return f.write_str(self.verb);
+        }
         let names: Vec<String> = self.ranges.iter().map(ToString::to_string).collect();
         let any_of = if names.len() > 1 { "one of " } else { "" };
         write!(f, "{} {any_of}{}", self.verb, names.join(", "))
@@ -74,6 +78,26 @@ impl FailedRequest {
             let ranges = vec![KeyRange { key, end }];
             Some(RequiredPermissions { verb, ranges, access: Some(access), command })
         };
+        let of_lease = |verb, access| {
+            Some(RequiredPermissions {
+                verb,
+                ranges: Vec::new(),
+                access: Some(access),
+                command: None,
+            })
+        };
+        if [Method::LEASE_REVOKE.path, Method::LEASE_KEEP_ALIVE.path].contains(&self.path) {
+            return of_lease(
+                "write all keys of the lease (`etcdctl lease timetolive ID --keys` lists them)",
+                Access::Write,
+            );
+        }
+        if self.path == Method::LEASE_TIME_TO_LIVE.path {
+            return of_lease("read all keys of the lease", Access::Read);
+        }
+        if self.path == Method::LEASE_LEASES.path {
+            return of_lease("read all keys that have a lease", Access::Read);
+        }
         let range: Option<RangeRequest> =
             self.decoded(Method::RANGE).or_else(|| self.decoded(Method::RANGE_STREAM));
         if let Some(range) = range {
@@ -82,7 +106,12 @@ impl FailedRequest {
         if let Some(put) = self.decoded::<PutRequest>(Method::PUT) {
             // Returning the previous value needs read permission.
             let access = if put.prev_kv { Access::ReadWrite } else { Access::Write };
-            return one(access.verb(), (put.key, Vec::new()), access, None);
+            let verb = match put.lease {
+                0 => access.verb(),
+                _ if put.prev_kv => "write all keys of the lease, or read and write",
+                _ => "write all keys of the lease, or",
+            };
+            return one(verb, (put.key, Vec::new()), access, None);
         }
         if let Some(delete) = self.decoded::<DeleteRangeRequest>(Method::DELETE_RANGE) {
             let (verb, access) = if delete.prev_kv {
