@@ -193,26 +193,22 @@ impl Error {
         self.hint.as_deref()
     }
 
-    /// Writes the error, with causes and hint if `explain` is set.
-    pub fn report(&self, explain: bool, out: &mut dyn io::Write) -> io::Result<()> {
+    /// Returns the lines to print, with causes and hint if `explain` is set.
+    #[must_use]
+    pub fn lines(&self, explain: bool) -> Vec<String> {
+        let mut lines = Vec::new();
         if self.exit == Exit::BrokenPipe {
-            return Ok(());
+            return lines;
         }
         if explain {
-            for cause in &self.causes {
-                writeln!(out, "{cause}")?;
-            }
-            if let Some(hint) = &self.hint {
-                writeln!(out, "hint: {hint}")?;
-            }
+            lines.extend_from_slice(&self.causes);
+            lines.extend(self.hint.iter().map(|hint| format!("hint: {hint}")));
         }
         if !self.message.is_empty() {
-            writeln!(out, "Error: {}", self.message)?;
+            lines.push(format!("Error: {}", self.message));
         }
-        if let Some(usage) = &self.usage {
-            writeln!(out, "{usage}")?;
-        }
-        Ok(())
+        lines.extend(self.usage.iter().flat_map(|usage| usage.split('\n')).map(str::to_owned));
+        lines
     }
 }
 
@@ -239,9 +235,7 @@ mod tests {
     use super::*;
 
     fn text(error: &Error, explain: bool) -> String {
-        let mut out = Vec::new();
-        error.report(explain, &mut out).unwrap();
-        String::from_utf8(out).unwrap()
+        error.lines(explain).into_iter().map(|line| line + "\n").collect()
     }
 
     #[test]

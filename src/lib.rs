@@ -57,11 +57,8 @@ pub fn run(program: &OsStr, args: &[OsString], vars: &[(OsString, OsString)]) ->
     match cli::run(program, args, vars) {
         Ok(()) => 0,
         Err(error) => {
-            let mut report = Vec::new();
-            // Writing to memory cannot fail.
-            let _ = error.report(!env::hints_off(vars), &mut report);
-            if let Some(text) = String::from_utf8_lossy(&report).strip_suffix('\n') {
-                terminal::eprint_line(text);
+            for line in error.lines(!env::hints_off(vars)) {
+                terminal::eprint_line(&line);
             }
             error.exit.code()
         }

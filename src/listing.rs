@@ -89,6 +89,8 @@ pub enum Cell {
     Text(String),
     /// A key. Unchanged in a pipe, escaped on a terminal and in a table.
     Key(Bytes),
+    /// A line of text, such as a match after its key. Only for listings with a single column.
+    Line(Bytes),
     /// Lines of text, such as a patch, without the last newline. Only for listings with a single column.
     Lines(Bytes),
 }

@@ -18,7 +18,7 @@ use crate::proto::WatchResponse;
 use crate::render::{self, DisplayOptions};
 use crate::reply::{Header, Pair, Reply, Tail};
 use crate::source::RangeResults;
-use crate::terminal;
+use crate::terminal::{self, Escaping, Notation};
 
 pub use crate::render::{Counts, Decode, Format, Layout, View};
 
@@ -28,7 +28,7 @@ pub struct Output {
     display: DisplayOptions,
     /// Whether to flush after each result, for a terminal.
     flush_each: bool,
-    out: BufferedWriter<File>,
+    out: BufferedWriter<Escaping<File>>,
     plugins: Plugins,
     timestamps: bool,
     /// Whether events are the current keys, printed instead of events that were compacted.
@@ -40,9 +40,8 @@ pub struct Output {
 impl Output {
     /// Opens standard output.
     pub fn new(format: Format, hex: bool) -> Result<Self> {
-        let out = stdout()?;
+        let out = stream(format)?;
         let is_terminal = terminal::is_terminal(&out);
-        // Control characters would garble the terminal.
         let escape = is_terminal && terminal::is_interactive(&out);
         Ok(Self {
             format,
@@ -236,9 +235,8 @@ impl Output {
     /// Prints a hint after bytes were escaped.
     fn explain_escapes(&self) {
         if self.display.escaped.get() {
-            let _ = writeln!(
-                io::stderr(),
-                "hint: control characters are shown as \\x..; `get --decode` decodes Kubernetes objects, and -w raw prints the bytes unchanged"
+            warn(
+                "hint: control characters are shown as \\x..; `get --decode` decodes Kubernetes objects, and -w raw prints the bytes unchanged",
             );
         }
     }
@@ -247,7 +245,7 @@ impl Output {
 /// A listing whose items are written as they are found.
 pub struct List<'o> {
     text: render::Listing<'o>,
-    out: &'o mut BufferedWriter<File>,
+    out: &'o mut BufferedWriter<Escaping<File>>,
     watched: bool,
     flushed: bool,
 }
@@ -339,22 +337,33 @@ pub fn columns() -> Option<usize> {
     terminal::columns(stdout().ok()?)
 }
 
-/// Prints text that is independent of the format, such as help.
+/// Prints a single line with its newline, or a prompt without one. It is independent of the format.
 pub fn print_text(text: &str) -> Result<()> {
-    print_bytes(text.as_bytes())
+    let mut out = stream(Format::Simple)?;
+    let (line, end) = text.split_at(text.len() - usize::from(text.ends_with('\n')));
+    let line = out.line(line.as_bytes());
+    Ok(out.write_all(&[&line, end.as_bytes()].concat())?)
 }
 
-/// Prints bytes that are independent of the format, such as an encoded object.
+/// Prints several lines that are independent of the format, such as a script.
+pub fn print_lines(text: &str) -> Result<()> {
+    Ok(stream(Format::Simple)?.write_all(text.as_bytes())?)
+}
+
+/// Prints text with colors, which is not escaped. Whatever it quotes must have been escaped before it was painted.
+pub fn print_painted(text: &str) -> Result<()> {
+    Ok(stdout()?.write_all(text.as_bytes())?)
+}
+
+/// Prints JSON or YAML that is already formatted, such as a decoded object.
 pub fn print_bytes(bytes: &[u8]) -> Result<()> {
-    let mut out = stdout()?;
-    out.write_all(bytes)?;
-    Ok(())
+    Ok(stream(Format::Json)?.write_all(bytes)?)
 }
 
 /// Prints bytes that are not text: unchanged, or in hexadecimal to a terminal.
 pub fn print_stored(bytes: &[u8]) -> Result<()> {
-    let mut out = stdout()?;
-    if terminal::is_terminal(&out) && terminal::is_interactive(&out) {
+    let mut out = stream(Format::Simple)?;
+    if terminal::is_interactive(&out) {
         out.write_all(hex::encode(bytes).as_bytes())?;
         out.write_all(b"\n")?;
     } else {
@@ -363,9 +372,14 @@ pub fn print_stored(bytes: &[u8]) -> Result<()> {
     Ok(())
 }
 
-/// Returns standard output for a snapshot.
-pub fn bytes() -> Result<File> {
-    stdout()
+/// Returns standard output for a format. Only those that exist to print exact bytes are not escaped on a terminal.
+pub fn stream(format: Format) -> Result<Escaping<File>> {
+    let notation = match format {
+        Format::Simple | Format::Table => Some(Notation::Bytes),
+        Format::Json | Format::Jsonl | Format::Yaml | Format::Fields => Some(Notation::Json),
+        Format::Protobuf | Format::Raw => None,
+    };
+    Ok(Escaping::new(stdout()?, notation))
 }
 
 /// Returns standard output without Rust's line buffer.

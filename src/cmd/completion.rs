@@ -40,5 +40,5 @@ pub fn run(args: &Args, cx: &Context) -> Result<()> {
         return Err(Error::failure(words).usage(usage));
     };
     // The functions have different names, so that scripts for both programs can be loaded.
-    output::print_text(&script.replace("etcdctl", program))
+    output::print_lines(&script.replace("etcdctl", program))
 }

@@ -131,5 +131,5 @@ pub fn run(args: Args, cx: &mut Context) -> Result<()> {
 
 fn print(lines: &[String]) -> Result<()> {
     let text = lines.iter().fold(String::new(), |text, line| text + line + "\n");
-    output::print_text(&text)
+    output::print_lines(&text)
 }

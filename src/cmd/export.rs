@@ -79,7 +79,7 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
     let work = Box::pin(async {
         let export = match &args.output {
             Some(path) => Export::to_file(path, &head)?,
-            None => Export::to_stdout(output::bytes()?, &head)?,
+            None => Export::to_stdout(output::stream(Format::Jsonl)?, &head)?,
         };
         write(export, &pinned, &selection, args.leases, limit).await
     });

@@ -176,7 +176,7 @@ impl Print {
             let key = Cell::Key(pair.key.clone());
             let cells = match more {
                 Some((_, text)) if single => {
-                    vec![Cell::Lines([&pair.key, text.as_bytes()].concat().into())]
+                    vec![Cell::Line([&pair.key, text.as_bytes()].concat().into())]
                 }
                 Some((cell, _)) => vec![key, cell],
                 None => vec![key],

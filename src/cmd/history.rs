@@ -317,7 +317,8 @@ impl Printer {
         }
         heading = format!("{heading}, {}", change_of(*deleted));
         if let Some(by) = &difference.by {
-            heading = format!("{heading}, {} by {}", time_of(by), manager_of(by));
+            let by = format!("{} by {}", time_of(by), manager_of(by));
+            heading = format!("{heading}, {}", name_of(by.as_bytes()));
         }
         if std::mem::replace(&mut self.begun, true) {
             heading.insert(0, '\n');

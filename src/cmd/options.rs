@@ -23,5 +23,5 @@ pub fn run(cx: &Context) -> Result<()> {
         .disable_help_flag(true)
         .help_template("These flags apply to all commands, and can be given before or after the command:\n\n{options}\n")
         .args((cx.command_line)().get_arguments().cloned().map(shown));
-    output::print_text(&listing.render_help().to_string())
+    output::print_lines(&listing.render_help().to_string())
 }

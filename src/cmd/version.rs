@@ -29,5 +29,5 @@ pub fn run(cx: &Context) -> Result<()> {
 /// # Errors
 /// Standard output cannot be written.
 pub fn print(program: &str) -> Result<()> {
-    output::print_text(&format!("{program} version: {OFFICIAL}\nAPI version: 3.7\n"))
+    output::print_lines(&format!("{program} version: {OFFICIAL}\nAPI version: 3.7\n"))
 }

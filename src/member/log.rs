@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::SystemTime;
 
 use crate::go::duration::GoDuration;
+use crate::terminal::{Escaping, Notation};
 
 /// The value of a field.
 pub enum Value<'a> {
@@ -61,7 +62,7 @@ fn write(level: &str, message: &str, fields: &Fields<'_>) {
     }
     line.push('\n');
     // A single write keeps the lines of concurrent processes intact. If standard error is closed, the log is dropped.
-    let _ = std::io::stderr().write_all(line.as_bytes());
+    let _ = Escaping::new(std::io::stderr(), Some(Notation::Json)).write_all(line.as_bytes());
 }
 
 /// Encodes a JSON object with a space after each colon and comma.

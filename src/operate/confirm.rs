@@ -1,6 +1,6 @@
 //! Confirmation of destructive operations. Only requested on a terminal, because scripts cannot answer.
 
-use std::io::{BufRead as _, Write as _, stderr, stdin};
+use std::io::{BufRead as _, stderr, stdin};
 use std::time::Duration;
 
 use crate::error::{Error, Result};
@@ -28,16 +28,14 @@ pub fn may_be_possible() -> bool {
 /// # Errors
 /// The answer is anything else.
 pub fn ask(question: &str) -> Result<()> {
-    let mut stderr = stderr();
-    let _ = write!(stderr, "{question} [y/N] ");
-    let _ = stderr.flush();
+    terminal::eprint_prompt(&format!("{question} [y/N]"));
     let mut answer = String::new();
     let read = stdin().lock().read_line(&mut answer);
     if read.is_ok() && ["y", "yes"].contains(&answer.trim().to_lowercase().as_str()) {
         return Ok(());
     }
     if !answer.ends_with('\n') {
-        let _ = writeln!(stderr);
+        terminal::eprint_line("");
     }
     Err(Error::failure("nothing was done"))
 }

@@ -1,31 +1,40 @@
 //! Escaping of keys and values: none, hexadecimal, or safe for terminals.
+//!
+//! Standard output escapes control characters anyway. Only a format knows which newlines are its own, and how wide a
+//! column becomes.
 
+use std::borrow::Cow;
 use std::io::{self, Write};
 
 use super::DisplayOptions;
 use crate::hex;
+use crate::terminal::Notation;
 
 /// Writes bytes with the escaping of `display`.
 pub fn write(bytes: &[u8], display: &DisplayOptions, out: &mut dyn Write) -> io::Result<()> {
     if display.hex {
         return hex::write_escaped(bytes, out);
     }
-    if !display.escape || is_harmless(bytes) {
-        return out.write_all(bytes);
+    if display.escape
+        && let Cow::Owned(escaped) = Notation::Bytes.lines(bytes)
+    {
+        display.escaped.set(true);
+        return out.write_all(escaped.as_bytes());
     }
-    display.escaped.set(true);
-    for chunk in bytes.utf8_chunks() {
-        for character in chunk.valid().chars() {
-            if is_control(character) {
-                let mut buffer = [0; 4];
-                hex::write_escaped(character.encode_utf8(&mut buffer).as_bytes(), out)?;
-            } else {
-                write!(out, "{character}")?;
-            }
-        }
-        hex::write_escaped(chunk.invalid(), out)?;
+    out.write_all(bytes)
+}
+
+/// Writes a line that contains names or messages of a server. On a terminal, it stays a single line.
+pub fn line(
+    line: impl AsRef<[u8]>,
+    display: &DisplayOptions,
+    out: &mut dyn Write,
+) -> io::Result<()> {
+    if display.escape {
+        return writeln!(out, "{}", Notation::Bytes.line(line.as_ref()));
     }
-    Ok(())
+    out.write_all(line.as_ref())?;
+    out.write_all(b"\n")
 }
 
 /// Returns the bytes as a single line, for a table cell.
@@ -37,15 +46,6 @@ pub fn cell(bytes: &[u8], display: &DisplayOptions) -> String {
     let inside = quoted.strip_prefix('"').and_then(|text| text.strip_suffix('"'));
     // Quotes are escaped only because the text was quoted.
     inside.unwrap_or(&quoted).replace("\\\"", "\"")
-}
-
-fn is_harmless(bytes: &[u8]) -> bool {
-    std::str::from_utf8(bytes).is_ok_and(|text| !text.chars().any(is_control))
-}
-
-/// Returns whether a terminal interprets the character, except for tabs and newlines.
-fn is_control(character: char) -> bool {
-    character.is_control() && !matches!(character, '\n' | '\t')
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-use super::{DisplayOptions, WatchPart, endpoint, node, words};
+use super::{DisplayOptions, WatchPart, endpoint, escape, node, words};
 use crate::error::Result;
 use crate::go::number::lease_id;
 use crate::go::quote;
@@ -23,11 +23,13 @@ pub fn reply(reply: &Reply, display: &DisplayOptions, out: &mut dyn Write) -> Re
             writeln!(out, "\"ID\" : {}", lease(answer.message.id, display))?;
             writeln!(out, "\"TTL\" : {}", answer.message.ttl)?;
         }
-        Reply::File(facts) => self::facts(facts, out)?,
-        Reply::Items(items) => items.iter().try_for_each(|facts| self::facts(facts, out))?,
+        Reply::File(facts) => self::facts(facts, display, out)?,
+        Reply::Items(items) => {
+            items.iter().try_for_each(|facts| self::facts(facts, display, out))?
+        }
         Reply::Report(report) => {
-            self::facts(&report.facts, out)?;
-            report.items.iter().try_for_each(|facts| self::facts(facts, out))?;
+            self::facts(&report.facts, display, out)?;
+            report.items.iter().try_for_each(|facts| self::facts(facts, display, out))?;
         }
         Reply::LeaseTimeToLive { answer, .. } => time_to_live(&answer.message, display, out)?,
         Reply::LeaseKeepAlive(answer) => {
@@ -70,7 +72,7 @@ pub fn reply(reply: &Reply, display: &DisplayOptions, out: &mut dyn Write) -> Re
             writeln!(out)?;
         }
         Reply::EndpointHealth(all) => {
-            all.iter().try_for_each(|one| health(one, out))?;
+            all.iter().try_for_each(|one| health(one, display, out))?;
         }
         Reply::EndpointStatus(all) => {
             all.iter().try_for_each(|one| status(one, display, out))?;
@@ -122,7 +124,7 @@ fn time_to_live(
     Ok(())
 }
 
-fn facts(facts: &[Fact], out: &mut dyn Write) -> Result<()> {
+fn facts(facts: &[Fact], display: &DisplayOptions, out: &mut dyn Write) -> Result<()> {
     for fact in facts {
         let value = match &fact.value {
             Value::Number(number) => number.to_string(),
@@ -131,7 +133,7 @@ fn facts(facts: &[Fact], out: &mut dyn Write) -> Result<()> {
             Value::Texts(texts) => texts.join(" "),
             Value::None => String::new(),
         };
-        writeln!(out, "\"{}\" : {value}", fact.field)?;
+        escape::line(format!("\"{}\" : {value}", fact.field), display, out)?;
     }
     Ok(())
 }
@@ -194,11 +196,13 @@ fn lease(id: i64, display: &DisplayOptions) -> String {
     if display.hex { lease_id(id) } else { id.to_string() }
 }
 
-fn health(health: &Health, out: &mut dyn Write) -> Result<()> {
+fn health(health: &Health, display: &DisplayOptions, out: &mut dyn Write) -> Result<()> {
     writeln!(out, "\"Endpoint\" : {}", quote::quote(health.endpoint.as_bytes()))?;
     writeln!(out, "\"Health\" : {}", health.is_healthy())?;
     writeln!(out, "\"Took\" : {}", endpoint::took(health))?;
-    writeln!(out, "\"Error\" : {}\n", health.error.as_deref().unwrap_or_default())?;
+    let error = health.error.as_deref().unwrap_or_default();
+    escape::line(format!("\"Error\" : {error}"), display, out)?;
+    writeln!(out)?;
     Ok(())
 }
 
@@ -221,7 +225,7 @@ fn status(
     writeln!(out, "\"RaftIndex\" : {}", status.raft_index)?;
     writeln!(out, "\"RaftTerm\" : {}", status.raft_term)?;
     writeln!(out, "\"RaftAppliedIndex\" : {}", status.raft_applied_index)?;
-    writeln!(out, "\"Errors\" : [{}]", status.errors.join(" "))?;
+    escape::line(format!("\"Errors\" : [{}]", status.errors.join(" ")), display, out)?;
     writeln!(out, "\"Endpoint\" : {}", quoted(&of.endpoint))?;
     writeln!(out, "\"DowngradeTargetVersion\" : {}", quoted(&downgrade.target_version))?;
     writeln!(out, "\"DowngradeEnabled\" : {}\n", downgrade.enabled)?;

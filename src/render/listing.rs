@@ -13,6 +13,7 @@ use crate::error::Result;
 use crate::export::TextOrBase64;
 use crate::go::size;
 use crate::listing::{Cell, Column, Fields, Head, Item, Value};
+use crate::terminal::Notation;
 
 /// Number of spaces between the columns of `simple`.
 const GAP: usize = 2;
@@ -137,7 +138,9 @@ impl<'a> Listing<'a> {
                 Cell::Number(number) => write!(out, "{number}")?,
                 Cell::Size(bytes) => write!(out, "{bytes}")?,
                 Cell::Text(text) => out.write_all(text.as_bytes())?,
-                Cell::Key(bytes) | Cell::Lines(bytes) => escape::write(bytes, self.display, out)?,
+                Cell::Key(bytes) | Cell::Line(bytes) | Cell::Lines(bytes) => {
+                    escape::write(bytes, self.display, out)?
+                }
             }
         }
         out.write_all(b"\n")?;
@@ -180,17 +183,11 @@ impl<'a> Listing<'a> {
             Cell::Size(bytes) => size::bytes(*bytes),
             Cell::Text(text) => escape::cell(text.as_bytes(), &DisplayOptions::default()),
             Cell::Key(bytes) => escape::cell(bytes, self.display),
-            Cell::Lines(bytes) => {
-                let display = DisplayOptions {
-                    hex: self.display.hex,
-                    escape: true,
-                    ..DisplayOptions::default()
-                };
-                let mut text = Vec::new();
-                // Writing to memory does not fail.
-                let _ = escape::write(bytes, &display, &mut text);
-                String::from_utf8_lossy(&text).into_owned()
+            Cell::Line(bytes) | Cell::Lines(bytes) if self.display.hex => {
+                escape::cell(bytes, self.display)
             }
+            Cell::Line(bytes) => Notation::Bytes.line(bytes).into_owned(),
+            Cell::Lines(bytes) => Notation::Bytes.lines(bytes).into_owned(),
         }
     }
 }

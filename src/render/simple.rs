@@ -21,15 +21,14 @@ pub fn reply(reply: &Reply, display: &DisplayOptions, out: &mut dyn Write) -> Re
         Reply::Put(answer) => put(&answer.message, display, out)?,
         Reply::Delete(answer) => delete(&answer.message, display, out)?,
         Reply::Txn(answer) => txn(&answer.message, display, out)?,
-        Reply::Done(done) => {
-            out.write_all(&done.text)?;
-            out.write_all(b"\n")?;
-        }
+        Reply::Done(done) => escape::line(&done.text, display, out)?,
         Reply::LeaseGrant(answer) => {
             let LeaseGrantResponse { id, ttl, .. } = &answer.message;
             writeln!(out, "lease {} granted with TTL({ttl}s)", lease_id(*id))?;
         }
-        Reply::LeaseTimeToLive { answer, keys } => time_to_live(&answer.message, *keys, out)?,
+        Reply::LeaseTimeToLive { answer, keys } => {
+            time_to_live(&answer.message, *keys, display, out)?
+        }
         Reply::LeaseKeepAlive(answer) => {
             let LeaseKeepAliveResponse { id, ttl, .. } = &answer.message;
             writeln!(out, "lease {} keepalived with TTL({ttl})", lease_id(*id))?;
@@ -42,7 +41,7 @@ pub fn reply(reply: &Reply, display: &DisplayOptions, out: &mut dyn Write) -> Re
         }
         Reply::Members(answer) => {
             for member in &answer.message.members {
-                writeln!(out, "{}", words::member(member).join(", "))?;
+                escape::line(words::member(member).join(", "), display, out)?;
             }
         }
         Reply::MemberChange(change) => member_change(change, out)?,
@@ -57,47 +56,52 @@ pub fn reply(reply: &Reply, display: &DisplayOptions, out: &mut dyn Write) -> Re
         }
         Reply::Downgrade { action, answer } => {
             let version = &answer.message.version;
-            writeln!(out, "Downgrade {action} success, cluster version {version}")?;
+            let line = format!("Downgrade {action} success, cluster version {version}");
+            escape::line(line, display, out)?;
         }
         Reply::AuthStatus(answer) => {
             writeln!(out, "Authentication Status: {}", answer.message.enabled)?;
             writeln!(out, "AuthRevision: {}", answer.message.auth_revision)?;
         }
-        Reply::Role { name, answer } => role(name, &answer.message, out)?,
-        Reply::Roles(answer) => lines(&answer.message.roles, out)?,
+        Reply::Role { name, answer } => role(name, &answer.message, display, out)?,
+        Reply::Roles(answer) => lines(&answer.message.roles, display, out)?,
         Reply::User { name, answer } => {
-            writeln!(out, "User: {name}")?;
+            escape::line(format!("User: {name}"), display, out)?;
             let roles = answer.message.roles.iter().map(|role| format!(" {role}"));
-            writeln!(out, "Roles:{}", roles.collect::<String>())?;
+            escape::line(format!("Roles:{}", roles.collect::<String>()), display, out)?;
         }
-        Reply::Users(answer) => lines(&answer.message.users, out)?,
+        Reply::Users(answer) => lines(&answer.message.users, display, out)?,
         // Unhealthy endpoints are reported on standard error.
         Reply::EndpointHealth(all) => {
             for Health { endpoint, took, .. } in all.iter().filter(|one| one.is_healthy()) {
                 let took = took.unwrap_or_default();
-                writeln!(
-                    out,
+                let line = format!(
                     "{endpoint} is healthy: successfully committed proposal: took = {took}"
-                )?;
+                );
+                escape::line(line, display, out)?;
             }
         }
-        Reply::EndpointStatus(all) => rows(all.iter().map(endpoint::status_row), out)?,
+        Reply::EndpointStatus(all) => rows(all.iter().map(endpoint::status_row), display, out)?,
         Reply::File(facts) => {
             let shown: Vec<_> = facts.iter().map(|fact| fact.shown.as_str()).collect();
-            writeln!(out, "{}", shown.join(", "))?;
+            escape::line(shown.join(", "), display, out)?;
         }
         Reply::Items(items) => self::items(items, out)?,
         Reply::Report(report) => {
             items(&report.items, out)?;
-            report.summary.iter().try_for_each(|line| writeln!(out, "{line}"))?;
+            lines(&report.summary, display, out)?;
         }
-        Reply::EndpointHash(all) => rows(all.iter().map(endpoint::hash_row), out)?,
+        Reply::EndpointHash(all) => rows(all.iter().map(endpoint::hash_row), display, out)?,
     }
     Ok(())
 }
 
-fn rows(mut rows: impl Iterator<Item = Vec<String>>, out: &mut dyn Write) -> Result<()> {
-    rows.try_for_each(|row| writeln!(out, "{}", row.join(", ")))?;
+fn rows(
+    mut rows: impl Iterator<Item = Vec<String>>,
+    display: &DisplayOptions,
+    out: &mut dyn Write,
+) -> Result<()> {
+    rows.try_for_each(|row| escape::line(row.join(", "), display, out))?;
     Ok(())
 }
 
@@ -177,8 +181,8 @@ fn txn(txn: &TxnResponse, display: &DisplayOptions, out: &mut dyn Write) -> Resu
     Ok(())
 }
 
-fn lines(names: &[String], out: &mut dyn Write) -> Result<()> {
-    names.iter().try_for_each(|name| writeln!(out, "{name}"))?;
+fn lines(names: &[String], display: &DisplayOptions, out: &mut dyn Write) -> Result<()> {
+    names.iter().try_for_each(|name| escape::line(name, display, out))?;
     Ok(())
 }
 
@@ -199,6 +203,7 @@ pub fn watch(part: &WatchPart<'_>, display: &DisplayOptions, out: &mut dyn Write
 fn time_to_live(
     lease: &LeaseTimeToLiveResponse,
     with_keys: bool,
+    display: &DisplayOptions,
     out: &mut dyn Write,
 ) -> Result<()> {
     let LeaseTimeToLiveResponse { id, ttl, granted_ttl, keys, .. } = lease;
@@ -210,11 +215,10 @@ fn time_to_live(
     let id = lease_id(*id);
     write!(out, "lease {id} granted with TTL({granted_ttl}s), remaining({ttl}s)")?;
     if with_keys {
-        write!(out, ", attached keys([")?;
-        out.write_all(&keys.join(&b' '))?;
-        write!(out, "])")?;
+        escape::line([b", attached keys([", &keys.join(&b' ')[..], b"])"].concat(), display, out)?;
+    } else {
+        out.write_all(b"\n")?;
     }
-    out.write_all(b"\n")?;
     Ok(())
 }
 
@@ -256,10 +260,15 @@ fn environment(
     Ok(())
 }
 
-fn role(name: &str, role: &AuthRoleGetResponse, out: &mut dyn Write) -> Result<()> {
+fn role(
+    name: &str,
+    role: &AuthRoleGetResponse,
+    display: &DisplayOptions,
+    out: &mut dyn Write,
+) -> Result<()> {
     const READ: i32 = 0;
     const WRITE: i32 = 1;
-    writeln!(out, "Role {name}")?;
+    escape::line(format!("Role {name}"), display, out)?;
     for (heading, other) in [("KV Read:", WRITE), ("KV Write:", READ)] {
         writeln!(out, "{heading}")?;
         if name == "root" && role.perm.is_empty() {
@@ -268,27 +277,21 @@ fn role(name: &str, role: &AuthRoleGetResponse, out: &mut dyn Write) -> Result<(
         }
         // Read-write permissions are part of both lists.
         for one in role.perm.iter().filter(|one| one.perm_type != other) {
-            permission(&one.key, &one.range_end, out)?;
+            escape::line(permission(&one.key, &one.range_end), display, out)?;
         }
     }
     Ok(())
 }
 
-fn permission(key: &[u8], end: &[u8], out: &mut dyn Write) -> Result<()> {
-    if end.is_empty() {
-        out.write_all(&[b"\t", key, b"\n"].concat())?;
-        return Ok(());
-    }
-    let end = if end == b"\0" { b"<open ended>" } else { end };
-    out.write_all(&[b"\t[", key, b", ", end].concat())?;
-    if end != b"<open ended>" {
-        out.write_all(b")")?;
-        if !key.is_empty() && after_prefix(key) == end {
-            out.write_all(&[b" (prefix ", key, b")"].concat())?;
+fn permission(key: &[u8], end: &[u8]) -> Vec<u8> {
+    match end {
+        b"" => [b"\t", key].concat(),
+        b"\0" | b"<open ended>" => [b"\t[", key, b", <open ended>"].concat(),
+        _ if !key.is_empty() && after_prefix(key) == end => {
+            [b"\t[", key, b", ", end, b") (prefix ", key, b")"].concat()
         }
+        _ => [b"\t[", key, b", ", end, b")"].concat(),
     }
-    out.write_all(b"\n")?;
-    Ok(())
 }
 
 pub struct Range<'a> {
@@ -317,7 +320,11 @@ impl Range<'_> {
 
 /// Writes the key and the value on a line each. The line of a missing value is empty.
 fn pair(pair: &Pair, display: &DisplayOptions, out: &mut dyn Write) -> Result<()> {
-    line(&pair.key, display, out)?;
+    if display.hex {
+        line(&pair.key, display, out)?;
+    } else {
+        escape::line(&pair.key, display, out)?;
+    }
     value(pair, display, out)
 }
 

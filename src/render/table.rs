@@ -27,7 +27,7 @@ pub fn reply(reply: &Reply, display: &DisplayOptions, out: &mut dyn Write) -> Re
         Reply::Txn(answer) => txn(&answer.message, display, out),
         Reply::Members(answer) => {
             let rows = answer.message.members.iter().map(|one| words::member(one).to_vec());
-            draw(&MEMBER, rows.collect(), out)
+            draw(&MEMBER, rows.map(|row| on_terminal(row, display)).collect(), out)
         }
         Reply::EndpointHealth(all) => {
             draw(&endpoint::HEALTH, all.iter().map(endpoint::health_row).map(cells).collect(), out)
@@ -40,17 +40,17 @@ pub fn reply(reply: &Reply, display: &DisplayOptions, out: &mut dyn Write) -> Re
         }
         Reply::File(facts) => {
             let row = shown(facts).map(|fact| fact.shown.clone()).collect();
-            draw(&columns(facts), vec![row], out)
+            draw(&columns(facts), vec![on_terminal(row, display)], out)
         }
         Reply::Items(items) => facts(items, out),
         Reply::Report(report) => {
             if !report.items.is_empty() {
                 facts(&report.items, out)?;
             }
-            report.summary.iter().try_for_each(|line| writeln!(out, "{line}"))?;
+            report.summary.iter().try_for_each(|line| escape::line(line, display, out))?;
             Ok(())
         }
-        other => items(other, out),
+        other => items(other, display, out),
     }
 }
 
@@ -105,6 +105,11 @@ fn cells(row: Vec<String>) -> Vec<String> {
     row.into_iter().map(|text| escape::cell(text.trim().as_bytes(), &plain)).collect()
 }
 
+/// Converts a row like [`cells`] for a terminal, and leaves it unchanged for programs.
+fn on_terminal(row: Vec<String>, display: &DisplayOptions) -> Vec<String> {
+    if display.escape { cells(row) } else { row }
+}
+
 fn put(put: &PutResponse, display: &DisplayOptions, out: &mut dyn Write) -> Result<()> {
     let mut columns = HEADER.to_vec();
     let mut row = header(put.header.as_ref(), display);
@@ -151,7 +156,7 @@ fn txn(txn: &TxnResponse, display: &DisplayOptions, out: &mut dyn Write) -> Resu
 }
 
 /// Writes a table that the official client does not have: one row per item, with the field names of `json`.
-fn items(reply: &Reply, out: &mut dyn Write) -> Result<()> {
+fn items(reply: &Reply, display: &DisplayOptions, out: &mut dyn Write) -> Result<()> {
     let items = node::reply(reply).items(reply);
     let mut columns: Vec<String> = Vec::new();
     let mut rows = Vec::new();
@@ -165,7 +170,7 @@ fn items(reply: &Reply, out: &mut dyn Write) -> Result<()> {
             let value = serde_json::to_value(node::Readable(node)).map_err(std::io::Error::from)?;
             Ok(value.as_str().map_or_else(|| value.to_string(), str::to_owned))
         };
-        rows.push(leaves.into_iter().map(cell).collect::<Result<Vec<String>>>()?);
+        rows.push(on_terminal(leaves.into_iter().map(cell).collect::<Result<_>>()?, display));
     }
     if rows.is_empty() {
         return Ok(());

@@ -217,12 +217,12 @@ async fn check_prefix_unused(cluster: &Cluster, prefix: &[u8], quote: char) -> R
 
 /// Returns the memory usage of the first endpoint's process. Errors are part of the report.
 async fn memory(cluster: &Cluster, when: &str) -> Result<f64> {
-    let why = match cluster.metric(MEMORY_METRIC).await {
+    match cluster.metric(MEMORY_METRIC).await {
         Ok(bytes) if bytes != 0.0 => return Ok(bytes),
-        Ok(_) => String::new(),
-        Err(why) => format!("{why}\n"),
-    };
-    print_line(&format!("{why}FAIL: Could not read {MEMORY_METRIC} {when} the put operations."))?;
+        Ok(_) => {}
+        Err(why) => print_line(&why)?,
+    }
+    print_line(&format!("FAIL: Could not read {MEMORY_METRIC} {when} the put operations."))?;
     Err(Error::failure(""))
 }
 

@@ -10,7 +10,6 @@ mod keys;
 
 use std::ffi::{OsStr, OsString};
 use std::fmt::Write as _;
-use std::io::Write as _;
 use std::os::unix::ffi::OsStrExt;
 use std::time::Duration;
 
@@ -22,12 +21,13 @@ use crate::context::Context;
 use crate::error::Result;
 use crate::grammar::{self, Line};
 use crate::output;
+use crate::terminal::{self, Notation};
 
 /// Maximum time for requests. Including the start of the program, completion takes less than 300 ms.
 const TIMEOUT: Duration = Duration::from_millis(250);
 
 /// Set by our own scripts, which quote the candidates. Cobra's bash script lets the shell expand them, so that a key
-/// `$(…)` would be executed. It only gets keys without special characters.
+/// `$(…)` would be executed. It only gets candidates without special characters.
 const QUOTES_VARIABLE: &str = "ETCDCTL_COMPLETION_QUOTES";
 
 /// Capabilities of the completion script.
@@ -55,6 +55,11 @@ impl CompletionScript {
         };
         let quotes = vars.iter().any(|(name, value)| name == QUOTES_VARIABLE && value == "1");
         Some((Self { describes, quotes }, words))
+    }
+
+    /// Returns whether a candidate can neither control the terminal nor be expanded by the script.
+    fn accepts(self, word: &str) -> bool {
+        !word.contains(terminal::is_control) && (self.quotes || is_shell_safe(word))
     }
 }
 
@@ -132,18 +137,22 @@ pub async fn run(
         None => Completions::none(),
     };
     let mut text = String::new();
-    for (candidate, description) in offer.candidates {
+    for (candidate, description) in
+        offer.candidates.into_iter().filter(|(word, _)| asker.accepts(word))
+    {
         text.push_str(&candidate);
         if asker.describes && !description.is_empty() {
+            // The shell prints it to the terminal.
+            let description = Notation::Bytes.line(description.as_bytes()).replace('\t', " ");
             let _ = write!(text, "\t{description}");
         }
         text.push('\n');
     }
     let _ = writeln!(text, ":{}", offer.directive.0);
-    output::print_text(&text)?;
+    output::print_lines(&text)?;
     let names = offer.directive.names();
     // Scripts only read standard output.
-    let _ = writeln!(std::io::stderr(), "Completion ended with directive: {names}");
+    output::warn(&format!("Completion ended with directive: {names}"));
     Ok(())
 }
 
@@ -216,6 +225,10 @@ async fn read(
         Source::Revisions(key) => {
             let mut revisions = key_space::revisions(cluster, file, &key, until).await;
             revisions.retain(|(revision, _)| revision.starts_with(typed));
+            for (_, description) in revisions.iter_mut().filter(|_| !asker.quotes) {
+                // It names a manager, and cobra's script expands the whole line.
+                description.retain(|c| c == ' ' || is_shell_safe(c.encode_utf8(&mut [0; 4])));
+            }
             Completions::from_args(revisions).keep_order()
         }
         _ => {
@@ -229,12 +242,11 @@ async fn read(
     }
 }
 
-/// Skips keys that are not text on a single line.
+/// Returns keys as candidates. Those that the script does not get must not affect the directive.
 fn key_candidates(asker: CompletionScript, names: keys::Names) -> Completions {
     let texts = names.into_iter().filter_map(|(name, partial)| {
         let text = String::from_utf8(name).ok()?;
-        let fits = !text.contains(char::is_control) && (asker.quotes || is_shell_safe(&text));
-        fits.then_some((text, partial))
+        asker.accepts(&text).then_some((text, partial))
     });
     let (texts, partial): (Vec<_>, Vec<_>) = texts.unzip();
     let mut offer = Completions::plain(texts);

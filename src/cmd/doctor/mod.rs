@@ -60,7 +60,7 @@ pub async fn run(_: Args, cx: &mut Context) -> Result<()> {
     let failed = rows.iter().filter(|row| row.status == Status::Fail).count();
     if format == Format::Simple && output::is_a_persons_terminal() {
         let layout = Layout { width: help::width(), is_colored: output::is_colored() };
-        output::print_text(&layout.report(&rows))?;
+        output::print_painted(&layout.report(&rows))?;
         // The report ends with what failed.
         return if failed == 0 { Ok(()) } else { Err(Error::failure("")) };
     }

@@ -6,7 +6,7 @@ use textwrap::{Options, WordSplitter, wrap};
 
 use super::row::{Row, Status};
 use crate::color::Style;
-use crate::terminal;
+use crate::terminal::Notation;
 
 /// Columns of a step's name.
 const STEP_WIDTH: usize = 14;
@@ -27,7 +27,11 @@ impl Layout {
         let mut text = String::new();
         for group in rows.chunk_by(|row, next| row.target == next.target) {
             let target = group.first().map_or("", |row| &row.target);
-            let _ = writeln!(text, "{}", self.paint(Style::Bold, &terminal::escaped(target)));
+            let _ = writeln!(
+                text,
+                "{}",
+                self.paint(Style::Bold, &Notation::Message.line(target.as_bytes()))
+            );
             for rows in group.chunk_by(are_skipped_together) {
                 self.rows(rows, &mut text);
             }
@@ -89,7 +93,7 @@ fn wrapped(text: &str, width: usize) -> Vec<String> {
         return Vec::new();
     }
     let options = Options::new(width).break_words(false).word_splitter(WordSplitter::NoHyphenation);
-    wrap(&terminal::escaped(text), options).into_iter().map(String::from).collect()
+    wrap(&Notation::Message.line(text.as_bytes()), options).into_iter().map(String::from).collect()
 }
 
 /// Returns the worst status, and a sentence about what to do first.

@@ -5,7 +5,6 @@ pub mod topics;
 
 use std::ffi::OsString;
 use std::fmt::Write as _;
-use std::io::Write as _;
 
 use clap::Command;
 
@@ -48,9 +47,8 @@ pub fn run(args: &Args, cx: &Context) -> Result<()> {
     let Some(path) = command(root, &args.topic) else {
         // The official client reports this on standard error, and exits with status 0.
         let topic = args.topic.join(" ");
-        let words =
-            format!("Unknown help topic [`{topic}`]\nRun '{} --help' for usage.", root.get_name());
-        let _ = writeln!(std::io::stderr(), "{words}");
+        output::warn(&format!("Unknown help topic [`{topic}`]"));
+        output::warn(&format!("Run '{} --help' for usage.", root.get_name()));
         return Ok(());
     };
     print(root, &path, true)
@@ -74,9 +72,9 @@ pub fn print(root: &Command, path: &[String], details: bool) -> Result<()> {
 
 fn print_page(text: &str) -> Result<()> {
     if output::is_colored() {
-        return output::print_text(&color::headings(text));
+        return output::print_painted(&color::headings(text));
     }
-    output::print_text(text)
+    output::print_lines(text)
 }
 
 fn text(root: &Command, path: &[String], details: bool, width: usize) -> String {

@@ -98,8 +98,9 @@ pub fn explain(members: &[Member]) {
     let voters = members.iter().filter(|member| !member.is_learner).count();
     let quorum = operate::quorum(voters);
     output::warn(&format!(
-        "the new member counts toward the quorum from now on, even before it starts: {quorum} of {voters} voting members must run\n{LEARNER_HINT}"
+        "the new member counts toward the quorum from now on, even before it starts: {quorum} of {voters} voting members must run"
     ));
+    output::warn(LEARNER_HINT);
 }
 
 #[cfg(test)]

@@ -57,7 +57,7 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
         _ => err.exit(Exit::Interrupted),
     };
     if target == Path::new("-") {
-        let mut out = output::bytes()?;
+        let mut out = output::stream(Format::Raw)?;
         let cluster = cx.cluster().await?;
         return fetch(cluster, limit, |bytes| Ok(out.write_all(bytes)?))
             .await
@@ -74,11 +74,11 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
     let mut text = b"Snapshot saved at ".to_vec();
     text.extend_from_slice(file.as_encoded_bytes());
     text.push(b'\n');
+    output::stream(Format::Simple)?.write_all(&text)?;
     if !version.is_empty() {
-        writeln!(text, "Server version {version}")?;
+        output::print_text(&format!("Server version {version}\n"))?;
     }
-    let mut out = output::bytes()?;
-    Ok(out.write_all(&text)?)
+    Ok(())
 }
 
 /// Saves a snapshot to a file, and returns the storage version.

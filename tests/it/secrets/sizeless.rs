@@ -1,6 +1,7 @@
 //! Terminals that get their size after the program has started, as in `kubectl exec -it`, or never.
 
 use std::io::{Read, Write};
+use std::time::Instant;
 
 use rustix::termios::{Winsize, tcsetwinsize};
 
@@ -30,9 +31,11 @@ fn with_late_size(etcd: &Etcd, text: &str) -> String {
 fn a_terminal_is_interactive_if_its_size_is_late_but_not_if_it_never_comes() {
     let etcd = Etcd::start();
     etcd.put(b"key", b"\x1b[2J");
+    let shown = with_late_size(&etcd, "get key");
+    assert!(shown.contains(r"\x1b[2J"), "{shown:?}");
     let asked = with_late_size(&etcd, "del '' --prefix");
     assert!(asked.contains("Continue? [y/N]") && asked.contains("nothing was done"), "{asked}");
-    let begun = std::time::Instant::now();
+    let begun = Instant::now();
     let unasked = Run::ours(line(&etcd, "del '' --prefix")).env("TERM", "xterm").on_terminal();
     unasked.assert_prints("1\r\n");
     assert!(begun.elapsed().as_secs() >= 1, "the command did not wait for a size");

@@ -1,6 +1,7 @@
 //! Terminals, echo and signals.
 
-use std::borrow::Cow;
+mod escape;
+
 use std::fs::File;
 use std::future::pending;
 use std::io::{self, Write};
@@ -22,6 +23,7 @@ use signal_hook::flag::register_conditional_default;
 use signal_hook::low_level::{emulate_default_handler, pipe, unregister};
 use tokio::net::UnixStream;
 
+pub use self::escape::{Escaping, Notation, is_control};
 use crate::color;
 
 /// Interval at which a terminal without a size is checked.
@@ -88,29 +90,24 @@ pub fn is_log(stream: impl AsFd) -> bool {
     is_journal || is_file(stream)
 }
 
-/// Prints a line to standard error. On an interactive terminal, control characters are escaped, because the text may
-/// come from a server. Ignores errors, such as a closed stream.
+/// Prints a single line to standard error. On an interactive terminal, control characters and newlines are escaped,
+/// because the text may come from a server. Ignores errors, such as a closed stream.
 pub fn eprint_line(text: &str) {
-    let mut stderr = std::io::stderr();
-    let mut text = if is_interactive(&stderr) { escaped(text) } else { text.into() };
-    if is_colored(&stderr) {
-        text = text.split('\n').map(color::message).collect::<Vec<_>>().join("\n").into();
-    }
-    let _ = writeln!(stderr, "{text}");
+    eprint(text, '\n');
 }
 
-/// Escapes the control characters of text, except newlines and tabs.
-#[must_use]
-pub fn escaped(text: &str) -> Cow<'_, str> {
-    let is_obeyed = |c: char| c.is_control() && !matches!(c, '\n' | '\t');
-    if !text.contains(is_obeyed) {
-        return text.into();
-    }
-    let escaped = |c: char| match c {
-        c if is_obeyed(c) => c.escape_default().to_string(),
-        c => c.to_string(),
-    };
-    text.chars().map(escaped).collect::<String>().into()
+/// Prints a question like [`eprint_line`], and leaves the line open for the answer.
+pub fn eprint_prompt(text: &str) {
+    eprint(text, ' ');
+}
+
+fn eprint(text: &str, end: char) {
+    let mut stderr = io::stderr();
+    let line = Escaping::new(&stderr, Some(Notation::Message)).line(text.as_bytes());
+    let line = String::from_utf8_lossy(&line);
+    let mut line = if is_colored(&stderr) { color::message(&line) } else { line.into_owned() };
+    line.push(end);
+    let _ = stderr.write_all(line.as_bytes());
 }
 
 /// Returns whether the terminal may have sent a signal. It sends signals to all processes in the foreground.
