@@ -14,6 +14,7 @@ use crate::input;
 use crate::output;
 use crate::secret::{self, Secret};
 use crate::terminal;
+use crate::text::Decoder;
 
 /// Returns whether the login may block, on a prompt or a pipe.
 #[must_use]
@@ -79,7 +80,8 @@ fn from_file(path: &Path) -> Result<Secret> {
         Error::bad_args(format!("could not read the password file {}: {err}", path.display()))
     };
     let input = if path == Path::new("-") { input::raw() } else { File::open(path) };
-    let line = input.and_then(|mut input| secret::read_line(&mut input)).map_err(failed)?;
+    let line =
+        input.and_then(|input| secret::read_line(&mut Decoder::new(input))).map_err(failed)?;
     secret(trim_newline(&line))
 }
 
@@ -88,7 +90,8 @@ async fn from_command(command: &str) -> Result<Secret> {
     let failed = |why: &str| Error::bad_args(format!("the password command failed: {why}"));
     let printed = child::capture_output(&child::split_words(command)?).await;
     let printed = printed.map_err(|err| failed(&err.message))?;
-    secret(trim_newline(printed.split(|&byte| byte == b'\n').next().unwrap_or_default()))
+    let line = secret::read_line(&mut Decoder::new(&printed[..]));
+    secret(trim_newline(&line.map_err(|err| failed(&err.to_string()))?))
 }
 
 /// Removes the line end.

@@ -14,6 +14,7 @@ use crate::error::{Error, Result};
 use crate::files::links;
 use crate::files::replace::{OWNER_ONLY, Replacement};
 use crate::go::redact;
+use crate::text;
 
 /// The keys of a context. All except `password-command` are names of flags.
 pub const KEYS: [&str; 20] = [
@@ -49,6 +50,9 @@ const FILE_KEYS: [&str; 4] = ["cacert", "cert", "key", "password-file"];
 pub const CREDENTIAL_KEYS: [&str; 4] =
     ["auth-jwt-token", "password", PASSWORD_COMMAND, "password-file"];
 
+/// Programs whose arguments name the place of a secret.
+const SECRET_READERS: [&str; 6] = ["cat", "gopass", "op", "pass", "secret-tool", "systemd-creds"];
+
 const CURRENT_KEY: &str = "current";
 
 /// The configuration file.
@@ -73,7 +77,7 @@ impl Contexts {
             return Ok(None);
         };
         let path = config.join("etcdctl/contexts.toml");
-        let text = match fs::read_to_string(&path) {
+        let text = match read_text(&path) {
             Ok(text) => text,
             Err(err)
                 if matches!(err.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) =>
@@ -133,6 +137,7 @@ impl Contexts {
                     format!("user = {} # and a password", toml::shown(user))
                 }
                 ("password" | "auth-jwt-token", _) => format!("# {key} is set"),
+                (PASSWORD_COMMAND, _) => format!("{key} = {}", toml::shown(&masked_command(value))),
                 ("endpoints", _) => format!("{key} = {}", toml::shown(&redact::endpoints(value))),
                 // A mistyped key may contain a secret.
                 _ if !KEYS.contains(&key) => format!("# {key:?} is not a key of a context"),
@@ -230,12 +235,35 @@ impl Contexts {
             .map_err(|err| failed("create the directory of", path, &err))?;
         let new = Replacement::small_file(path, OWNER_ONLY)
             .map_err(|err| failed("write", path, &err.source))?;
-        if fs::read_to_string(path).unwrap_or_default() != self.read {
+        if read_text(path).unwrap_or_default() != self.read {
             let words = format!("{} was changed by another process", path.display());
             return Err(Error::bad_args(words).hint("run the command again"));
         }
         new.write(self.toml.text().as_bytes()).map_err(|err| failed("write", path, &err.source))
     }
+}
+
+/// Masks the arguments of a password command, unless it is known that they are no secret. Any flag may be a token.
+fn masked_command(command: &str) -> String {
+    let words: Vec<_> = command.split_whitespace().collect();
+    let is_reader =
+        |program: &str| SECRET_READERS.iter().any(|name| Path::new(program).ends_with(name));
+    let is_name = |word: &&str| !word.starts_with('-') && !word.contains(['=', '<']);
+    match words.as_slice() {
+        [program, ..] if !is_name(program) => "xxxxx".to_owned(),
+        [program, _, ..] if !(is_reader(program) && words.iter().all(is_name)) => {
+            format!("{program} xxxxx")
+        }
+        _ => command.to_owned(),
+    }
+}
+
+fn read_text(path: &Path) -> io::Result<String> {
+    String::from_utf8(text::decode(&fs::read(path)?)?.into_owned()).map_err(|err| {
+        let valid = &err.as_bytes()[..err.utf8_error().valid_up_to()];
+        let line = valid.split(|byte| *byte == b'\n').count();
+        io::Error::other(format!("line {line} is not valid UTF-8: save the file as UTF-8"))
+    })
 }
 
 fn failed(what: &str, path: &Path, err: &io::Error) -> Error {

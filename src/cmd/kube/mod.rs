@@ -3,6 +3,7 @@
 mod encode;
 mod get;
 mod input;
+mod pasted;
 
 use std::fs::File;
 use std::io::Read;
@@ -137,8 +138,10 @@ impl Decryption {
             let file = if path == Path::new("-") { crate::input::raw() } else { File::open(path) };
             let text = file.and_then(|mut file| secret::read_all(&mut file));
             let text = text.map_err(|err| failed(&err))?;
-            let read = if unwrapped { keys.add_unwrapped(&text) } else { keys.add_config(&text) };
-            read.map_err(|err| failed(&err))?;
+            pasted::read(&text, &path.display(), |text| {
+                let read = if unwrapped { keys.add_unwrapped(text) } else { keys.add_config(text) };
+                read.map_err(|err| failed(&err))
+            })?;
         }
         Ok(keys)
     }
@@ -165,7 +168,13 @@ pub(crate) async fn run(args: Args, cx: &mut Context) -> Result<()> {
             let decode = objects.decode(true)?;
             let mut out =
                 cx.output(&[Format::Simple, Format::Json, Format::Yaml, Format::Jsonl])?;
-            let bytes = contents(file.as_deref())?;
+            let mut bytes = contents(file.as_deref())?;
+            if input != Some(InputFormat::Raw)
+                && let Ok(text) = crate::text::decode(&bytes)
+                && *text != *bytes
+            {
+                bytes = text.into_owned();
+            }
             let mut pairs = input::pairs(bytes, input)?;
             if let (Some(key), [only]) = (key, pairs.as_mut_slice()) {
                 only.key = key.0.into();
@@ -198,7 +207,8 @@ pub(crate) async fn run(args: Args, cx: &mut Context) -> Result<()> {
         Kube::Get(args) => get::run(args, cx).await,
         Kube::Encode { file } => {
             let format = cx.output(&[Format::Simple, Format::Raw, Format::Jsonl])?.format;
-            encode::run(&contents(file.as_deref())?, format == Format::Jsonl)
+            let encode = |text: &[u8]| encode::run(text, format == Format::Jsonl);
+            pasted::read(&contents(file.as_deref())?, &"the object", encode)
         }
     }
 }

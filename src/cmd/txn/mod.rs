@@ -17,6 +17,7 @@ use crate::input::{self, Lines};
 use crate::output::{self, Format};
 use crate::reply::Reply;
 use crate::request::{Operation, Txn};
+use crate::text::Decoder;
 
 use self::line::Line;
 
@@ -87,7 +88,7 @@ pub(crate) async fn run(args: Args, cx: &mut Context) -> Result<()> {
 /// The source of the sections.
 struct Script {
     name: String,
-    lines: Lines<File>,
+    lines: Lines<Box<dyn Read>>,
     /// From where `put` reads a value that is not on its line.
     stdin: File,
     prompts: bool,
@@ -106,6 +107,9 @@ impl Script {
                 (name, file)
             }
         };
+        // Without -f, the input is read exactly as by the official client.
+        let source: Box<dyn Read> =
+            if file.is_some() { Box::new(Decoder::new(source)) } else { Box::new(source) };
         Ok(Self { name, lines: Lines::new(source), stdin: stdin()?, prompts })
     }
 

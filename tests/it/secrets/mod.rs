@@ -3,12 +3,14 @@
 mod control_characters;
 mod outputs;
 mod sizeless;
+mod text_files;
 
 use std::fs;
 use std::thread::sleep;
 use std::time::Duration;
 
 use crate::support::certs::{Folder, fixture};
+use crate::support::live::{self, Live};
 use crate::support::{Etcd, Fake, Outcome, Run, words};
 
 /// The passwords and tokens of these tests. None of them is part of another word.
@@ -244,9 +246,6 @@ fn errors_about_invalid_credentials_do_not_contain_them() {
         for line in
             ["get a", "context list", "context show a", "context use a", "context set a --user x"]
         {
-            if line.starts_with("context show") && text.contains("password-command") {
-                continue; // The command is not secret, only its output.
-            }
             let run = Run::ours(words(&format!("{line} --debug --dial-timeout 100ms")));
             let outcome = run.env("XDG_CONFIG_HOME", folder.path("")).outcome();
             assert_no_secrets(&outcome, &SECRETS);
@@ -378,4 +377,33 @@ fn child_processes_receive_no_secrets() {
     let outcome = Run::ours(words(&args).into_iter().chain([child])).outcome();
     assert!(outcome.status == 0 && outcome.text().contains("PATH="), "{outcome}");
     assert_no_secrets(&outcome, &SECRETS);
+}
+
+#[test]
+fn context_show_masks_the_arguments_of_a_password_command_that_may_be_secret() {
+    let folder = Folder::new();
+    let run = |args: &[&str]| Run::ours(args).env("XDG_CONFIG_HOME", folder.path("")).outcome();
+    for (command, shown) in [
+        ("echo hunter2", "echo xxxxx"),
+        ("op read --session hunter2 item", "op xxxxx"),
+        ("TOKEN=hunter2 program", "xxxxx"),
+        ("/bin/pass show etcd/alice", "/bin/pass show etcd/alice"),
+        ("program", "program"),
+    ] {
+        run(&["context", "set", "a", "--password-command", command]).assert_succeeds();
+        run(&["context", "show", "a"]).assert_prints(&format!("password-command = \"{shown}\"\n"));
+    }
+}
+
+/// Such commands often run the client again.
+#[test]
+fn the_command_of_a_watch_inherits_the_password_variable_as_in_the_official_client() {
+    crate::support::on_the_newest_server(|etcd| {
+        etcd.put(b"key", b"value");
+        let line = live::line(etcd, "watch key --rev 1 -- printenv ETCDCTL_PASSWORD");
+        for run in [Run::ours(&line), Run::reference(&line)] {
+            let mut watch = Live::start(run.env("ETCDCTL_PASSWORD", "hunter2"));
+            assert_eq!(watch.wait_for_lines(4), "PUT\nkey\nvalue\nhunter2\n");
+        }
+    });
 }
