@@ -48,7 +48,7 @@ A flag on the command line takes precedence over its environment variable, then 
     Topic {
         name: "discovery",
         title: "DISCOVERY",
-        text: "If no flag, environment variable or context gives an endpoint or a certificate, and the default endpoint does not accept plain text, the client looks for the etcd that runs on this machine: first in the arguments and environment of running processes, then in the certificate directories of kubeadm, k3s, RKE, RKE2, kOps, OpenShift and Talos. It prints the endpoint that it uses to standard error. Nothing is searched on the network.
+        text: "If no flag, environment variable or context gives an endpoint or a certificate, and the default endpoint does not accept plain text, the client looks for the etcd that runs on this machine: first in the arguments and environment of running processes, then in the certificate directories of kubeadm, k3s, RKE, RKE2, kOps, OpenShift, MicroShift and Talos. It prints the endpoint that it uses to standard error. Nothing is searched on the network.
 
 --no-discovery or ETCDCTL_DISCOVERY=off disables it.",
         items: &[],

@@ -81,6 +81,7 @@ fn on_purpose_keys_users_and_roles_do_not_control_a_terminal() {
     }
     folder.write("object", piped("get / --prefix -w raw").stdout);
     folder.write("txn", "\nget odd --prefix\n");
+    folder.write("yaml", piped("kube decode object").stdout);
     for line in ["user list", "role get @", "get @", "grep b", "lease timetolive 1 --keys"] {
         assert!(piped(line).text().contains(NAME), "{line} is not exact in a pipe");
     }
@@ -108,8 +109,8 @@ fn on_purpose_keys_users_and_roles_do_not_control_a_terminal() {
             "import all.jsonl --dest-prefix new --dry-run",
             "kube get configmaps -A",
             "kube decode object",
-            "kube encode object",
-            "wait key @",
+            "kube encode yaml",
+            "wait key @ --exists",
             "lease timetolive 1 --keys",
             "user list",
             "user get @",
