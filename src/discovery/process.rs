@@ -16,6 +16,12 @@ const INIT_PID: u32 = 1;
 /// The section for client TLS in etcd's configuration file (etcd 3.7.1, `server/embed/config.go`).
 const TRANSPORT: &str = "client-transport-security";
 
+/// The setting by which a server is recognized, whatever its program is called.
+const CLIENT_URLS: &str = "listen-client-urls";
+
+/// Maximum size of a configuration file in bytes. Other programs have a flag `--config-file` too.
+const MAX_CONFIG_BYTES: u64 = 1 << 20;
+
 /// Returns the running servers: process 1, then those with the default client port, by process ID.
 pub fn candidates(roots: &SearchRoots) -> impl Iterator<Item = Candidate> {
     let first = Process::read(roots, INIT_PID);
@@ -52,9 +58,8 @@ impl Process {
         let dir = roots.proc.join(id.to_string());
         let args = read_strings(&dir.join("cmdline"));
         let (program, args) = args.split_first()?;
-        if Path::new(program).file_name()? != "etcd" {
-            return None;
-        }
+        // Kernel threads have no program.
+        let is_named_etcd = Path::new(program).file_name()? == "etcd";
         let differs = |namespace: &str| {
             let of = |id: &str| fs::read_link(roots.proc.join(id).join("ns").join(namespace)).ok();
             let (its, ours) = (of(&id.to_string()), of("self"));
@@ -67,12 +72,37 @@ impl Process {
         let mut process = Self { id, folder: dir, root, settings: Settings::default() };
         let variables = read_strings(&process.folder.join("environ"));
         let given = Settings::from_args(args, &variables);
-        // With a configuration file, etcd ignores flags and environment variables.
-        process.settings = match given.get("config-file") {
-            Some(file) => Settings::from_file(&fs::read(process.path(file)).ok()?)?,
-            None => given,
-        };
-        Some(process)
+        let mut is_inherited = false;
+        if let Some(file) = given.get("config-file") {
+            // With a configuration file, etcd ignores flags and environment variables.
+            process.settings = process.read_config(file)?;
+        } else if args.first().is_some_and(|command| command == "start-etcd") {
+            // Gardener's etcd-wrapper stores the configuration in its home directory.
+            let home = variables.iter().find_map(|text| text.strip_prefix("HOME="))?;
+            process.settings = process.read_config(&format!("{home}/etcd.conf.yaml"))?;
+            process.settings.0.extend(given.0);
+        } else {
+            is_inherited = Settings::from_args(args, &[]).get(CLIENT_URLS).is_none();
+            process.settings = given;
+        }
+        // Every shell in the container of a server has its variables too.
+        let is_server = is_named_etcd
+            || process.settings.get(CLIENT_URLS).is_some()
+                && (!is_inherited || process.has_open_database());
+        is_server.then_some(process)
+    }
+
+    fn read_config(&self, path: &str) -> Option<Settings> {
+        let path = self.path(path);
+        // Reading a pipe would block, or take the input of another program.
+        fs::metadata(&path).ok().filter(|file| file.is_file() && file.len() <= MAX_CONFIG_BYTES)?;
+        Settings::from_file(&fs::read(path).ok()?)
+    }
+
+    fn has_open_database(&self) -> bool {
+        let descriptors = fs::read_dir(self.folder.join("fd")).into_iter().flatten().flatten();
+        let mut files = descriptors.filter_map(|entry| fs::read_link(entry.path()).ok());
+        files.any(|file| file.ends_with("member/snap/db"))
     }
 
     /// Returns the path of a file of the process as seen from this process.
@@ -85,7 +115,7 @@ impl Process {
 
     /// Returns the client URLs. Unspecified addresses are replaced by loopback addresses.
     fn urls(&self) -> Vec<Url> {
-        let urls = self.settings.get("listen-client-urls").unwrap_or("http://localhost:2379");
+        let urls = self.settings.get(CLIENT_URLS).unwrap_or("http://localhost:2379");
         let urls = urls.split(',').filter_map(|url| Url::parse(url.trim()).ok());
         let urls = urls.filter(|url| matches!(url.scheme.as_str(), "http" | "https"));
         urls.filter_map(|url| {
@@ -131,7 +161,13 @@ impl Process {
     }
 
     fn candidate(&self, url: &Url) -> Option<Candidate> {
-        let endpoint = format!("{}://{}", url.scheme, url.host);
+        // The certificate of etcd-wrapper is valid for an alias of the loopback address. Only the first process may
+        // name a host, because any user can start another one.
+        let alias = self.settings.get("etcd-server-name").filter(|_| self.id == INIT_PID);
+        let endpoint = match alias.zip(split_host_port(&url.host)) {
+            Some((alias, (_, port))) => format!("{}://{alias}:{port}", url.scheme),
+            None => format!("{}://{}", url.scheme, url.host),
+        };
         let running = format!("the etcd running as process {}", self.id);
         if url.scheme == "http" {
             let whose = format!("of {running}");
@@ -154,8 +190,9 @@ impl Process {
             let beside = |name: &str| cert.with_file_name(name);
             (beside("healthcheck-client.crt"), beside("healthcheck-client.key"))
         });
+        let wrapper = pair("etcd-client-cert-path", "etcd-client-key-path");
         // The server is a client of itself, so its certificate works if there is no other.
-        let pairs = [pair("client-cert-file", "client-key-file"), probes, server];
+        let pairs = [pair("client-cert-file", "client-key-file"), wrapper, probes, server];
         Some(Candidate {
             endpoint,
             source: format!("with the certificates of {running}"),
@@ -192,7 +229,7 @@ struct Settings(Vec<(String, String)>);
 
 impl Settings {
     const NAMES: [&str; 11] = [
-        "listen-client-urls",
+        CLIENT_URLS,
         "cert-file",
         "key-file",
         "trusted-ca-file",

@@ -9,6 +9,8 @@ use super::{Candidate, SearchRoots};
 struct WellKnownDir {
     name: &'static str,
     folder: &'static str,
+    /// The host, if the server's certificate is not valid for the default one.
+    host: Option<&'static str>,
     /// The client port, if it is not the default one.
     port: Option<u16>,
     cacerts: &'static [&'static str],
@@ -19,11 +21,13 @@ struct WellKnownDir {
 
 /// Sources: kubeadm `constants.go`; k3s and RKE2 `pkg/daemons/config` (`server/tls/etcd`); RKE `pki/constants.go`; kOps
 /// `nodeup/pkg/model/kube_apiserver.go`, whose main etcd listens on port 4001; `cluster-etcd-operator`
-/// (`bindata/etcd/pod.yaml`), in the pod and on the node; Talos `constants.go`.
-const WELL_KNOWN_DIRS: [WellKnownDir; 9] = [
+/// (`bindata/etcd/pod.yaml`), in the pod and on the node; Talos `constants.go`; `microshift-etcd` (`run.go`), which has
+/// no flags.
+const WELL_KNOWN_DIRS: [WellKnownDir; 10] = [
     WellKnownDir {
         name: "kubeadm",
         folder: "etc/kubernetes/pki",
+        host: None,
         port: None,
         cacerts: &["etcd/ca.crt"],
         pairs: &[
@@ -35,6 +39,7 @@ const WELL_KNOWN_DIRS: [WellKnownDir; 9] = [
     WellKnownDir {
         name: "k3s",
         folder: "var/lib/rancher/k3s/server/tls/etcd",
+        host: None,
         port: None,
         cacerts: &["server-ca.crt"],
         pairs: &[("client.crt", "client.key"), ("server-client.crt", "server-client.key")],
@@ -42,6 +47,7 @@ const WELL_KNOWN_DIRS: [WellKnownDir; 9] = [
     WellKnownDir {
         name: "RKE2",
         folder: "var/lib/rancher/rke2/server/tls/etcd",
+        host: None,
         port: None,
         cacerts: &["server-ca.crt"],
         pairs: &[("client.crt", "client.key"), ("server-client.crt", "server-client.key")],
@@ -49,6 +55,7 @@ const WELL_KNOWN_DIRS: [WellKnownDir; 9] = [
     WellKnownDir {
         name: "RKE",
         folder: "etc/kubernetes/ssl",
+        host: None,
         port: None,
         cacerts: &["kube-ca.pem"],
         pairs: &[
@@ -59,6 +66,7 @@ const WELL_KNOWN_DIRS: [WellKnownDir; 9] = [
     WellKnownDir {
         name: "kOps",
         folder: "etc/kubernetes/pki/kube-apiserver",
+        host: None,
         port: Some(4001),
         cacerts: &["etcd-ca.crt"],
         pairs: &[("etcd-client.crt", "etcd-client.key")],
@@ -66,6 +74,7 @@ const WELL_KNOWN_DIRS: [WellKnownDir; 9] = [
     WellKnownDir {
         name: "kOps",
         folder: "srv/kubernetes/kube-apiserver",
+        host: None,
         port: Some(4001),
         cacerts: &["etcd-ca.crt"],
         pairs: &[("etcd-client.crt", "etcd-client.key")],
@@ -73,6 +82,7 @@ const WELL_KNOWN_DIRS: [WellKnownDir; 9] = [
     WellKnownDir {
         name: "OpenShift",
         folder: "etc/kubernetes/static-pod-certs",
+        host: None,
         port: None,
         cacerts: OPENSHIFT_CACERTS,
         pairs: OPENSHIFT_PAIRS,
@@ -80,6 +90,7 @@ const WELL_KNOWN_DIRS: [WellKnownDir; 9] = [
     WellKnownDir {
         name: "OpenShift",
         folder: "etc/kubernetes/static-pod-resources/etcd-certs",
+        host: None,
         port: None,
         cacerts: OPENSHIFT_CACERTS,
         pairs: OPENSHIFT_PAIRS,
@@ -87,9 +98,21 @@ const WELL_KNOWN_DIRS: [WellKnownDir; 9] = [
     WellKnownDir {
         name: "Talos",
         folder: "system/secrets/etcd",
+        host: None,
         port: None,
         cacerts: &["ca.crt"],
         pairs: &[("admin.crt", "admin.key"), ("server.crt", "server.key")],
+    },
+    WellKnownDir {
+        name: "MicroShift",
+        folder: "var/lib/microshift/certs/etcd-signer",
+        host: Some("localhost"),
+        port: None,
+        cacerts: &["ca.crt"],
+        pairs: &[
+            ("apiserver-etcd-client/client.crt", "apiserver-etcd-client/client.key"),
+            ("etcd-serving/peer.crt", "etcd-serving/peer.key"),
+        ],
     },
 ];
 
@@ -110,6 +133,7 @@ pub fn candidates(roots: &SearchRoots) -> impl Iterator<Item = Candidate> {
     WELL_KNOWN_DIRS.iter().map(|place| {
         let dir = roots.root.join(place.folder);
         let (host, port) = roots.local.rsplit_once(':').unwrap_or((&roots.local, "2379"));
+        let host = place.host.unwrap_or(host);
         let port = place.port.map_or_else(|| port.to_owned(), |port| port.to_string());
         Candidate {
             endpoint: format!("https://{host}:{port}"),

@@ -342,7 +342,10 @@ fn well_known_directories_are_searched_if_there_is_no_process() {
             None,
             &[(&client.0, &client.1)],
         );
-        let stderr = machine.run(&["get", "a", "--dial-timeout=50ms"]).outcome().said();
+        let stderr = machine
+            .run(&["get", "a", "--dial-timeout=50ms", "--command-timeout=1s"])
+            .outcome()
+            .said();
         let using = "using https://127.0.0.1:4001 with the certificates of kOps in ";
         assert!(stderr.starts_with(using), "{stderr}");
     }
@@ -589,4 +592,55 @@ fn unreadable_private_key_is_reported() {
     );
     assert!(stderr.contains("hint: run it as root"), "{stderr}");
     assert_eq!(without_hints, "Error: context deadline exceeded\n");
+}
+
+#[test]
+fn servers_are_recognized_by_their_flags_and_files_under_any_name() {
+    let machine = Machine::new();
+    write_kubeadm_files(&machine);
+    let folder = "/etc/kubernetes/pki/etcd";
+    let url = format!("https://0.0.0.0:{}", machine.etcd.port());
+    let assert_uses_localhost = |source: &str| {
+        let outcome = machine.run(&["get", "/registry/a"]).outcome().assert_succeeds();
+        let said = outcome.said();
+        assert!(said.starts_with("using https://localhost:") && said.contains(source), "{outcome}");
+    };
+
+    machine.add_process(90, &[&["/opt/bin/etcd3"], &KUBEADM[1..]].concat(), &[]);
+    machine.write("/etc/other.yaml", "name: other\n");
+    machine.add_process(1, &["other", "--config-file=/etc/other.yaml"], &[]);
+    machine.assert_discovers("of the etcd running as process 90");
+
+    let config = format!(
+        "listen-client-urls: {url}\nclient-transport-security:\n  cert-file: {folder}/server.crt\n  \
+         key-file: {folder}/server.key\n  trusted-ca-file: {folder}/ca.crt\n"
+    );
+    machine.write("/nonroot/etcd.conf.yaml", &config);
+    machine.add_process(80, &["store", "--config-file", "/nonroot/etcd.conf.yaml"], &[]);
+    machine.assert_discovers("of the etcd running as process 80");
+
+    // Variables count only for a process that has a database open.
+    let variables = format!(
+        "ETCD_LISTEN_CLIENT_URLS={url} ETCD_CERT_FILE={folder}/server.crt \
+         ETCD_KEY_FILE={folder}/server.key ETCD_TRUSTED_CA_FILE={folder}/ca.crt"
+    );
+    machine.add_process(70, &["store"], &words(&variables));
+    machine.assert_discovers("of the etcd running as process 80");
+    fs::create_dir(machine.proc().join("70/fd")).unwrap();
+    symlink(machine.root().join("member/snap/db"), machine.proc().join("70/fd/9")).unwrap();
+    machine.assert_discovers("of the etcd running as process 70");
+
+    let wrapper = ["/etcd-wrapper", "start-etcd", "--etcd-server-name=localhost"];
+    machine.add_process(60, &wrapper, &["HOME=/nonroot"]);
+    machine.assert_discovers("of the etcd running as process 60");
+    machine.add_process(1, &wrapper, &["HOME=/nonroot"]);
+    assert_uses_localhost("process 1\n");
+
+    machine.clear();
+    machine.add_process(50, &["/usr/bin/microshift-etcd", "run"], &[]);
+    let file = |name: &str| format!("/var/lib/microshift/certs/etcd-signer/{name}");
+    let [cert, key] =
+        ["crt", "key"].map(|kind| file(&format!("apiserver-etcd-client/client.{kind}")));
+    machine.write_certificates(&file("ca.crt"), None, &[(&cert, &key)]);
+    assert_uses_localhost("of MicroShift");
 }
