@@ -1,8 +1,9 @@
 //! Certificate extensions that restrict what a CA may issue.
 
-use crate::cluster::tls::der::{
-    BIT_STRING, BOOLEAN, INTEGER, OCTET_STRING, OID, Reader, SEQUENCE, context,
-};
+use std::collections::BTreeSet;
+
+use crate::cluster::tls::der::{BIT_STRING, BOOLEAN, INTEGER, OCTET_STRING, OID, Reader, context};
+use crate::cluster::tls::policy::Policies;
 
 const BASIC_CONSTRAINTS: &[u8] = &[0x55, 0x1d, 0x13];
 const NAME_CONSTRAINTS: &[u8] = &[0x55, 0x1d, 0x1e];
@@ -13,17 +14,20 @@ const EXTENDED_KEY_USAGE: &[u8] = &[0x55, 0x1d, 0x25];
 const KNOWN_NAMES: [u8; 4] = [0x81, 0x82, 0x86, 0x87];
 
 /// The parsed extensions. The default is a certificate without extensions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Extensions<'a> {
     pub ca: bool,
-    /// The basic constraints extension and the offset of the CA flag in it, if the flag is set.
-    pub ca_flag: Option<(&'a [u8], usize)>,
+    /// The byte of the certificate with the CA flag, if the flag is set.
+    pub ca_flag: Option<&'a u8>,
     /// Maximum number of CAs between this one and the server's certificate.
     pub path_length: Option<u64>,
     /// Whether its key may sign certificates.
     pub signs: bool,
     /// Whether it has critical name constraints that Go does not support.
     pub unknown_constraints: bool,
+    pub policies: Policies<'a>,
+    /// The bytes of the certificate that mark policy extensions as critical.
+    pub critical_policy_flags: Vec<&'a u8>,
 }
 
 impl Default for Extensions<'_> {
@@ -34,6 +38,8 @@ impl Default for Extensions<'_> {
             path_length: None,
             signs: true,
             unknown_constraints: false,
+            policies: Policies::default(),
+            critical_policy_flags: Vec::new(),
         }
     }
 }
@@ -43,29 +49,31 @@ pub fn read<'a>(tbs: &mut Reader<'a>) -> Result<Extensions<'a>, &'static str> {
     const MALFORMED: &str = "x509: malformed extensions";
     let mut list = Reader(tbs.read(context(3)).ok_or(MALFORMED)?).sequence().ok_or(MALFORMED)?;
     let mut found = Extensions::default();
+    let mut seen = BTreeSet::new();
     while !list.is_empty() {
-        let whole = list.element(SEQUENCE).ok_or("x509: malformed extension")?;
-        let mut extension = Reader(whole.content);
+        let mut extension = list.sequence().ok_or("x509: malformed extension")?;
         let oid = extension.read(OID).ok_or("x509: malformed extension OID field")?;
         let critical = match extension.next_is(BOOLEAN).then(|| extension.read(BOOLEAN)) {
-            None | Some(Some([0])) => false,
-            Some(Some([0xff])) => true,
+            None | Some(Some([0])) => None,
+            Some(Some([flag @ 0xff])) => Some(flag),
             Some(_) => return Err("x509: malformed extension critical field"),
         };
         let value = extension.read(OCTET_STRING).ok_or("x509: malformed extension value field")?;
+        // A second extension could lift the constraints of the first.
+        if !seen.insert(oid) {
+            return Err("x509: certificate contains duplicate extensions");
+        }
         match oid {
             BASIC_CONSTRAINTS => {
                 const INVALID: &str = "x509: invalid basic constraints";
                 let mut inside = Reader(value).sequence().ok_or(INVALID)?;
-                let length = inside.0.len();
                 if inside.next_is(BOOLEAN) {
-                    found.ca = match inside.read(BOOLEAN) {
-                        Some([flag @ (0 | 0xff)]) => *flag != 0,
+                    found.ca_flag = match inside.read(BOOLEAN) {
+                        Some([0]) => None,
+                        Some([flag @ 0xff]) => Some(flag),
                         _ => return Err(INVALID),
                     };
-                    // The flag follows its tag and length. The extension ends with the constraints.
-                    let flag = (whole.whole.len() + 2).checked_sub(length);
-                    found.ca_flag = flag.filter(|_| found.ca).map(|flag| (whole.whole, flag));
+                    found.ca = found.ca_flag.is_some();
                 }
                 if inside.next_is(INTEGER) {
                     let most =
@@ -99,7 +107,8 @@ pub fn read<'a>(tbs: &mut Reader<'a>) -> Result<Extensions<'a>, &'static str> {
                     while !subtrees.is_empty() {
                         let mut subtree = subtrees.sequence().ok_or(INVALID)?;
                         let name = subtree.any().ok_or(INVALID)?;
-                        found.unknown_constraints |= critical && !KNOWN_NAMES.contains(&name.tag);
+                        found.unknown_constraints |=
+                            critical.is_some() && !KNOWN_NAMES.contains(&name.tag);
                     }
                 }
             }
@@ -110,7 +119,11 @@ pub fn read<'a>(tbs: &mut Reader<'a>) -> Result<Extensions<'a>, &'static str> {
                     purposes.read(OID).ok_or(INVALID)?;
                 }
             }
-            _ => {}
+            _ => {
+                if found.policies.read(oid, value)? {
+                    found.critical_policy_flags.extend(critical);
+                }
+            }
         }
     }
     Ok(found)

@@ -11,12 +11,12 @@ use rustls::pki_types::{
 };
 use rustls::sign::{CertifiedKey, SigningKey};
 
-use crate::cluster::tls::could_not_read;
 use crate::cluster::tls::der::{
     self, BIT_STRING, INTEGER, OCTET_STRING, OID, Reader, SEQUENCE, context,
 };
 use crate::cluster::tls::pem::{self, Block};
 use crate::cluster::tls::x509::{self, Certificate, Curve, PublicKey, bits};
+use crate::cluster::tls::{could_not_read, p521};
 use crate::error::{Error, Result};
 
 /// Reads a certificate with its chain, and the private key.
@@ -113,7 +113,7 @@ fn unreadable_key(words: &'static str, path: &Path, block: &Block) -> Error {
             ));
     }
     error.caused_by(format!(
-        "the private key in {shown} is corrupt or not supported; RSA, P-256, P-384 and Ed25519 are"
+        "the private key in {shown} is corrupt or not supported; RSA, P-256, P-384, P-521 and Ed25519 are"
     ))
 }
 
@@ -184,12 +184,15 @@ impl<'a> PrivateKey<'a> {
             (Self::Ec { curve, .. }, PublicKey::Ec { curve: other, .. }) if *curve != other => {
                 Err(KeyError::Mismatch)
             }
+            (Self::Ec { curve: Curve::P521, scalar, .. }, PublicKey::Ec { point, .. }) => {
+                p521::signing_key(scalar, point).ok_or(KeyError::Mismatch)
+            }
             (Self::Ec { curve, scalar, own_point }, PublicKey::Ec { point, .. }) => {
-                if let Some(name) = x509::unsupported(*curve) {
+                if *curve == Curve::P224 {
                     if own_point.is_some_and(|own| own != point) {
                         return Err(KeyError::Mismatch);
                     }
-                    return Err(KeyError::Unsupported(name.to_owned()));
+                    return Err(KeyError::Unsupported("P-224".to_owned()));
                 }
                 // ring requires the optional public point, and checks that it matches.
                 let sec1 = sec1_with_point(*curve, scalar, point);
@@ -288,7 +291,7 @@ impl KeyError {
                 .caused_by(format!("the private key in {key} is corrupt: its numbers do not match")),
             Self::Unsupported(kind) => Error::bad_args(format!("tls: {kind} client keys are not supported"))
                 .caused_by(format!("the key in {key} is {kind}, which this program cannot sign with"))
-                .hint("use a client certificate with an RSA key of 2048 to 4096 bits, or P-256, P-384 or Ed25519"),
+                .hint("use a client certificate with an RSA key of 2048 to 4096 bits, or P-256, P-384, P-521 or Ed25519"),
         }
     }
 }

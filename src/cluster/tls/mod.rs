@@ -22,6 +22,7 @@ mod extension;
 mod identity;
 mod p521;
 mod pem;
+mod policy;
 mod roots;
 mod validity;
 mod verify;

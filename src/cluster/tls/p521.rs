@@ -1,16 +1,18 @@
-//! Verification of ECDSA signatures on P-521 with the crate `p521`, because ring does not support the curve. `etcd
-//! --auto-tls` creates such keys.
+//! ECDSA on P-521 with the crate `p521`, because ring does not support the curve. `etcd --auto-tls` creates such keys.
 
 use std::sync::{Arc, LazyLock};
 
+use p521::ecdsa::signature::Signer as _;
 use p521::ecdsa::signature::hazmat::PrehashVerifier as _;
 use p521::ecdsa::{DerSignature, Signature, VerifyingKey};
 use ring::digest;
-use rustls::SignatureScheme;
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, ring as provider};
 use rustls::pki_types::{
     AlgorithmIdentifier, InvalidSignature, SignatureVerificationAlgorithm, alg_id,
 };
+use rustls::sign::{Signer, SigningKey};
+use rustls::{SignatureAlgorithm, SignatureScheme};
+use zeroize::Zeroizing;
 
 /// Size of a scalar in bytes.
 const BYTES: usize = 66;
@@ -28,6 +30,15 @@ type Algorithm = &'static dyn SignatureVerificationAlgorithm;
 static KNOWN: LazyLock<WebPkiSupportedAlgorithms> = LazyLock::new(|| {
     let rings = provider::default_provider().signature_verification_algorithms;
     let mut mapping = rings.mapping.to_vec();
+    // In TLS 1.2, a scheme names only the hash. For TLS 1.3, rustls uses only the first algorithm of a scheme.
+    for (scheme, algorithms) in &mut mapping {
+        let same_hash: Algorithm = match scheme {
+            SignatureScheme::ECDSA_NISTP256_SHA256 => &SHA256,
+            SignatureScheme::ECDSA_NISTP384_SHA384 => &SHA384,
+            _ => continue,
+        };
+        *algorithms = [*algorithms, &[same_hash]].concat().leak();
+    }
     mapping.push((SignatureScheme::ECDSA_NISTP521_SHA512, &TLS_ALGORITHMS));
     // rustls requires static lists. They are created only once.
     WebPkiSupportedAlgorithms {
@@ -36,7 +47,7 @@ static KNOWN: LazyLock<WebPkiSupportedAlgorithms> = LazyLock::new(|| {
     }
 });
 
-/// TLS allows only one hash with this curve (RFC 8446, section 4.2.3). Certificates may use any.
+/// TLS 1.3 allows only one hash with this curve (RFC 8446, section 4.2.3). Certificates may use any.
 static TLS_ALGORITHMS: [Algorithm; 1] = [&SHA512];
 static CERTIFICATE_ALGORITHMS: [Algorithm; 3] = [&SHA512, &SHA384, &SHA256];
 static SHA256: Ecdsa = Ecdsa { hash: &digest::SHA256, id: alg_id::ECDSA_SHA256 };
@@ -61,7 +72,7 @@ impl SignatureVerificationAlgorithm for Ecdsa {
         let signature = DerSignature::try_from(signature).map_err(|_| InvalidSignature)?;
         let signature = Signature::try_from(signature).map_err(|_| InvalidSignature)?;
         let hash = padded(digest::digest(self.hash, message).as_ref()).ok_or(InvalidSignature)?;
-        key.verify_prehash(&hash, &signature).map_err(|_| InvalidSignature)
+        key.verify_prehash(&*hash, &signature).map_err(|_| InvalidSignature)
     }
 
     fn public_key_alg_id(&self) -> AlgorithmIdentifier {
@@ -73,11 +84,44 @@ impl SignatureVerificationAlgorithm for Ecdsa {
     }
 }
 
-/// Pads a hash with leading zeros to the size of a scalar. The crate requires at least half of it.
-fn padded(hash: &[u8]) -> Option<[u8; BYTES]> {
-    let mut padded = [0; BYTES];
-    let from = BYTES.checked_sub(hash.len())?;
-    padded.get_mut(from..)?.copy_from_slice(hash);
+/// A private key. The crate erases it on drop, and omits it from debug output.
+#[derive(Clone, Debug)]
+struct PrivateKey(p521::ecdsa::SigningKey);
+
+/// Returns the key for signing if the private scalar belongs to the public point.
+pub fn signing_key(scalar: &[u8], point: &[u8]) -> Option<Arc<dyn SigningKey>> {
+    let key = p521::ecdsa::SigningKey::from_slice(&*padded(scalar)?).ok()?;
+    let matches = *key.verifying_key() == VerifyingKey::from_sec1_bytes(point).ok()?;
+    matches.then(|| Arc::new(PrivateKey(key)) as _)
+}
+
+impl SigningKey for PrivateKey {
+    fn choose_scheme(&self, offered: &[SignatureScheme]) -> Option<Box<dyn Signer>> {
+        offered.contains(&self.scheme()).then(|| Box::new(self.clone()) as _)
+    }
+
+    fn algorithm(&self) -> SignatureAlgorithm {
+        SignatureAlgorithm::ECDSA
+    }
+}
+
+impl Signer for PrivateKey {
+    fn sign(&self, message: &[u8]) -> Result<Vec<u8>, rustls::Error> {
+        let signature: DerSignature =
+            self.0.try_sign(message).map_err(|err| rustls::Error::General(err.to_string()))?;
+        Ok(signature.as_bytes().to_vec())
+    }
+
+    fn scheme(&self) -> SignatureScheme {
+        SignatureScheme::ECDSA_NISTP521_SHA512
+    }
+}
+
+/// Pads a hash or a private key with leading zeros to the size of a scalar. The crate rejects short ones.
+fn padded(number: &[u8]) -> Option<Zeroizing<[u8; BYTES]>> {
+    let mut padded = Zeroizing::new([0; BYTES]);
+    let from = BYTES.checked_sub(number.len())?;
+    padded.get_mut(from..)?.copy_from_slice(number);
     Some(padded)
 }
 

@@ -167,13 +167,13 @@ impl ServerVerifier {
     fn signature(
         &self,
         cert: &CertificateDer<'_>,
-        verify: impl FnOnce() -> Result<HandshakeSignatureValid, rustls::Error>,
+        verify: impl FnOnce(&CertificateDer<'_>) -> Result<HandshakeSignatureValid, rustls::Error>,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
         match self.trust {
             // Without verification, the certificate is untrusted, so its signature proves nothing. Also, ring does not
             // support all keys that the official client accepts here.
             Trust::Anyone => Ok(HandshakeSignatureValid::assertion()),
-            Trust::Roots(_) => verify().inspect_err(|_| self.refuse(cert)),
+            Trust::Roots(_) => verify(&chain::for_webpki(cert)).inspect_err(|_| self.refuse(cert)),
         }
     }
 }
@@ -207,7 +207,7 @@ impl ServerCertVerifier for ServerVerifier {
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
         let algorithms = &self.provider.signature_verification_algorithms;
-        self.signature(cert, || verify_tls12_signature(message, cert, signed, algorithms))
+        self.signature(cert, |cert| verify_tls12_signature(message, cert, signed, algorithms))
     }
 
     fn verify_tls13_signature(
@@ -217,7 +217,7 @@ impl ServerCertVerifier for ServerVerifier {
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
         let algorithms = &self.provider.signature_verification_algorithms;
-        self.signature(cert, || verify_tls13_signature(message, cert, signed, algorithms))
+        self.signature(cert, |cert| verify_tls13_signature(message, cert, signed, algorithms))
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -275,6 +275,10 @@ fn to_rustls_error(fault: ChainError, leaf: &[u8], roots: &Roots) -> Certificate
             }
             error => other(error),
         },
+        ChainError::Policy => {
+            let why = "its policy constraints are not satisfied";
+            CertificateError::Other(OtherError(Arc::new(InvalidIssuer(why))))
+        }
         ChainError::Issuer(error) => {
             let why = match error {
                 E::CertExpired { .. } => "it has expired",

@@ -86,15 +86,6 @@ impl PublicKey<'_> {
     }
 }
 
-/// Returns the name of the curve if ring cannot sign with it.
-pub fn unsupported(curve: Curve) -> Option<&'static str> {
-    match curve {
-        Curve::P224 => Some("P-224"),
-        Curve::P521 => Some("P-521"),
-        Curve::P256 | Curve::P384 => None,
-    }
-}
-
 /// A certificate.
 #[derive(Debug)]
 pub struct Certificate<'a> {

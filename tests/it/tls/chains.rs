@@ -188,3 +188,61 @@ fn on_purpose_a_wildcard_for_a_top_level_domain_is_rejected() {
         .before(&etcd);
     assert!(matches!(ours("etcd.test", port, &files), Err(TlsCause::NameMismatch { .. })));
 }
+
+/// Adds critical policy extensions by their names.
+fn with_policies(names: &str) -> impl FnOnce(&mut CertificateParams) {
+    let lookup = |name| {
+        let (id, content): (u64, &[u8]) = match name {
+            "a" => (32, b"\x30\x06\x30\x04\x06\x02\x2a\x01"),
+            "b" => (32, b"\x30\x06\x30\x04\x06\x02\x2a\x02"),
+            "any" => (32, b"\x30\x08\x30\x06\x06\x04\x55\x1d\x20\x00"),
+            "a=b" => (33, b"\x30\x0a\x30\x08\x06\x02\x2a\x01\x06\x02\x2a\x02"),
+            "a=any" => (33, b"\x30\x0c\x30\x0a\x06\x02\x2a\x01\x06\x04\x55\x1d\x20\x00"),
+            "required" => (36, b"\x30\x03\x80\x01\x00"),
+            "required-after-2" => (36, b"\x30\x03\x80\x01\x02"),
+            "no-mapping" => (36, b"\x30\x03\x81\x01\x00"),
+            "no-any" => (54, b"\x02\x01\x00"),
+            _ => panic!("unknown extension {name}"),
+        };
+        extension(&[2, 5, 29, id], content, true)
+    };
+    move |cert| cert.custom_extensions = names.split_whitespace().map(lookup).collect()
+}
+
+#[test]
+fn critical_policy_extensions_are_accepted_and_enforced_as_by_the_official_client() {
+    let Some(program) = reference("3.7", "etcd") else { return };
+    let etcd = proxy::start(&program, &[]);
+    let folder = Folder::new();
+    // The extensions of the root, two intermediate CAs, and the server.
+    let chains = [
+        ("a a=b required no-any | | |", true),
+        ("| no-mapping no-any | a a=b | a", true),
+        ("| a required | a | a", true),
+        ("| a required | a | b", false),
+        ("| a required | | a", false),
+        ("| any required | any | b", true),
+        ("| a required | any | b", false),
+        ("| a required no-any | any | a", false),
+        ("| a required | a a=b | b", true),
+        ("| a required | a a=b | a", false),
+        ("| a no-mapping | a a=b required | b", false),
+        ("| a | a a=any | a", false),
+        ("| | required-after-2 |", true),
+        ("| required-after-2 | |", false),
+        ("| | | a required", false),
+    ];
+    check_connections(&chains.map(|(what, is_valid)| {
+        let names: Vec<&str> = what.split('|').collect();
+        let root = Authority::with("root", with_policies(names[0]));
+        let upper = root.below_with("upper", with_policies(names[1]));
+        let lower = upper.below_with("lower", with_policies(names[2]));
+        let mut pair = lower.issue_with(&CertSpec::default(), with_policies(names[3]));
+        pair.cert += &upper.cert;
+        let port = TlsProxy::new(&pair).before(&etcd);
+        let files = with_ca(&folder.write(&format!("{port}.pem"), &root.cert));
+        let violated = TlsCause::InvalidIssuer("its policy constraints are not satisfied");
+        let wanted = is_valid.then_some(()).ok_or(violated);
+        Connection { what, host: "localhost", port, files, wanted }
+    }));
+}

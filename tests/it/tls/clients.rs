@@ -77,8 +77,8 @@ fn missing_and_rejected_client_certificates_are_reported() {
             wrong.push(format!("{server}, {what}: theirs {theirs}, ours {got:?}"));
         }
     }
-    // All kinds of keys that etcd and ring support.
-    for kind in ["rsa2048", "p256", "p384", "ed25519"] {
+    // All kinds of keys that etcd and this client support.
+    for kind in ["rsa2048", "p256", "p384", "p521", "ed25519"] {
         let flags = [flags[0], flags[1], ("--trusted-ca-file", &*fixture("ca.pem")), flags[3]];
         let etcd = proxy::start(&servers::default_binary().expect("etcd is not available"), &flags);
         let client = (fixture(&format!("{kind}.pem")), fixture(&format!("{kind}.key.pem")));
@@ -123,4 +123,19 @@ fn a_renewed_client_certificate_is_used_for_the_next_connection() {
     folder.write("client.key", "half written");
     expire();
     connect().expect("the last valid certificate was not used");
+}
+
+#[test]
+fn client_and_server_keys_on_p521_work_with_tls_1_2_as_in_the_official_client() {
+    let (Some(program), Some(etcdctl)) = (reference("3.7", "etcd"), reference("3.7", "etcdctl"))
+    else {
+        return;
+    };
+    let (ca, cert, key) = (fixture("ca.pem"), fixture("p521.pem"), fixture("p521.key.pem"));
+    let old = ("--tls-max-version", Path::new("TLS1.2"));
+    let flags = [("--cert-file", &*cert), ("--key-file", &*key), ("--trusted-ca-file", &*ca), old];
+    let etcd = proxy::start(&program, &flags);
+    let files = files(Some(ca), Some((cert, key)));
+    assert_eq!(ours("localhost", etcd.port(), &files), Ok(()));
+    assert!(official_succeeds_alone(&etcdctl, "localhost", etcd.port(), &files));
 }

@@ -157,7 +157,7 @@ fn invalid_tls_files_are_rejected_with_the_official_messages() {
 
 #[test]
 fn unsupported_client_keys_are_reported_by_type() {
-    for (cert, wanted) in [("p521", "P-521"), ("p224", "P-224"), ("rsa1024", "1024-bit RSA")] {
+    for (cert, wanted) in [("p224", "P-224"), ("rsa1024", "1024-bit RSA")] {
         let pair = (fixture(&format!("{cert}.pem")), fixture(&format!("{cert}.key.pem")));
         let error = files(None, Some(pair)).config().expect_err("an unsupported key was accepted");
         assert_eq!(error.to_string(), format!("tls: {wanted} client keys are not supported"));

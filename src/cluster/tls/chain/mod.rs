@@ -2,7 +2,11 @@
 //! (`crypto/x509.Certificate.Verify`), which the official client uses.
 //!
 //! By itself, webpki refuses server certificates with the CA flag, and certificates that are themselves trusted. Of a
-//! root, it checks only name, key and name constraints. It ignores key usage.
+//! root, it checks only name, key and name constraints. It ignores key usage and policies, and refuses policy extensions
+//! that are critical. So it gets copies in which these flags are cleared, and the missing checks are done here.
+
+use std::cell::Cell;
+use std::{iter, ptr};
 
 use rustls::pki_types::{
     AlgorithmIdentifier, CertificateDer, InvalidSignature, ServerName,
@@ -14,6 +18,7 @@ use webpki::{
 };
 
 use crate::cluster::tls::extension::Extensions;
+use crate::cluster::tls::policy;
 use crate::cluster::tls::roots::Roots;
 use crate::cluster::tls::x509::Certificate;
 
@@ -26,6 +31,8 @@ pub enum ChainError {
     Leaf(Error),
     /// A certificate in the chain may not issue the one below it.
     Issuer(Error),
+    /// The chain violates its policy constraints.
+    Policy,
 }
 
 /// Verifies a server certificate for a name and a time.
@@ -40,33 +47,40 @@ pub fn verify(
     roots: &Roots,
     algorithms: &[Algorithm],
 ) -> Result<(), ChainError> {
-    let unflagged = without_ca_flag(leaf);
-    let cert = EndEntityCert::try_from(&unflagged).map_err(ChainError::Leaf)?;
+    let unflagged = Unflagged::new(leaf, Role::EndEntity).map_err(ChainError::Leaf)?;
+    let cert = EndEntityCert::try_from(&unflagged.der).map_err(ChainError::Leaf)?;
     check_leaf(&cert, now).map_err(ChainError::Leaf)?;
     // Go accepts a trusted certificate as a chain of its own, whoever issued it.
     if !roots.given.contains(leaf) {
-        let signed = |der| Certificate::parse(der).map(|read| read.signed);
-        let (Ok(original), Ok(changed)) = (signed(leaf), signed(&unflagged)) else {
-            return Err(ChainError::Leaf(Error::BadDer));
-        };
+        let issuers: Vec<_> =
+            intermediates.iter().filter_map(|der| Unflagged::new(der, Role::Issuer).ok()).collect();
+        let intermediates: Vec<_> = issuers.iter().map(|copy| copy.der.as_ref().into()).collect();
+        let copies: Vec<_> = iter::once(&unflagged).chain(&issuers).collect();
         let algorithms: Vec<_> = algorithms
             .iter()
-            .map(|&algorithm| OriginalSignature { algorithm, original, changed })
+            .map(|&algorithm| OriginalSignature { algorithm, copies: &copies })
             .collect();
         let algorithms: Vec<&dyn SignatureVerificationAlgorithm> =
             algorithms.iter().map(|algorithm| algorithm as _).collect();
-        let check = |path: &VerifiedPath<'_>| check_issuers(path, roots, now);
+        // webpki has no error for policies.
+        let violates_policy = Cell::new(false);
+        let check = |path: &VerifiedPath<'_>| {
+            check_issuers(path, roots, now)?;
+            violates_policy.set(!satisfies_policies(path)?);
+            if violates_policy.get() { Err(Error::UnknownIssuer) } else { Ok(()) }
+        };
         let anchors = &roots.anchors.roots;
         cert.verify_for_usage(
             &algorithms,
             anchors,
-            intermediates,
+            &intermediates,
             now,
             ServerPurpose,
             None,
             Some(&check),
         )
         .map_err(|error| match error {
+            _ if violates_policy.get() => ChainError::Policy,
             Error::UnknownIssuer
             | Error::InvalidSignatureForPublicKey
             | Error::UnsupportedSignatureAlgorithmContext(_)
@@ -75,6 +89,11 @@ pub fn verify(
         })?;
     }
     cert.verify_is_valid_for_subject_name(name).map_err(ChainError::Leaf)
+}
+
+/// Returns a server certificate in a form from which webpki reads the public key.
+pub fn for_webpki<'a>(leaf: &CertificateDer<'a>) -> CertificateDer<'a> {
+    Unflagged::new(leaf, Role::EndEntity).map_or_else(|_| leaf.clone(), |copy| copy.der)
 }
 
 /// Checks validity period, extended key usage and critical extensions of a certificate.
@@ -107,6 +126,17 @@ fn check_issuers(path: &VerifiedPath<'_>, roots: &Roots, now: UnixTime) -> Resul
     verdict
 }
 
+/// Returns whether a chain satisfies its policy constraints. As in Go, those of the root do not count.
+fn satisfies_policies(path: &VerifiedPath<'_>) -> Result<bool, Error> {
+    let leaf = path.end_entity().der();
+    let leaf = Certificate::parse(&leaf).map_err(|_| Error::BadDer)?;
+    let issuers: Vec<_> = path.intermediate_certificates().map(webpki::Cert::der).collect();
+    let issuers = issuers.iter().rev().map(|der| Certificate::parse(der));
+    let issuers = issuers.collect::<Result<Vec<_>, _>>().map_err(|_| Error::BadDer)?;
+    let issuers = issuers.iter().map(|ca| (&ca.extensions.policies, ca.is_self_issued()));
+    Ok(policy::are_satisfied(issuers, &leaf.extensions.policies))
+}
+
 /// Checks that a root may issue a certificate with `below` CAs in between.
 fn check_root(root: &CertificateDer<'_>, below: u64, now: UnixTime) -> Result<(), Error> {
     let read = Certificate::parse(root).map_err(|_| Error::BadDer)?;
@@ -117,8 +147,8 @@ fn check_root(root: &CertificateDer<'_>, below: u64, now: UnixTime) -> Result<()
     check_extensions(&read.extensions)?;
     // Certificates of version 1 have no extensions. webpki accepts them only as roots.
     if read.version == 3 {
-        let unflagged = without_ca_flag(root);
-        check_leaf(&EndEntityCert::try_from(&unflagged)?, now)?;
+        let unflagged = Unflagged::new(root, Role::EndEntity)?;
+        check_leaf(&EndEntityCert::try_from(&unflagged.der)?, now)?;
         if !read.extensions.ca {
             return Err(Error::EndEntityUsedAsCa);
         }
@@ -138,26 +168,46 @@ fn check_extensions(extensions: &Extensions<'_>) -> Result<(), Error> {
     }
 }
 
-/// Returns the certificate with the CA flag cleared, which changes one byte.
-///
-/// If the bytes of the extension occur earlier by chance, the flag is kept, and webpki refuses the certificate.
-fn without_ca_flag<'a>(der: &'a CertificateDer<'_>) -> CertificateDer<'a> {
-    let flag = Certificate::parse(der).ok().and_then(|cert| {
-        let (extension, flag) = cert.extensions.ca_flag?;
-        Some(der.windows(extension.len()).position(|bytes| bytes == extension)? + flag)
-    });
-    let Some(flag) = flag else { return CertificateDer::from(der.as_ref()) };
-    let mut changed = der.to_vec();
-    changed[flag] = 0;
-    CertificateDer::from(changed)
+/// The position in which webpki checks a certificate.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Role {
+    EndEntity,
+    Issuer,
+}
+
+/// A copy of a certificate without the flags that webpki refuses, each of which is one byte.
+#[derive(Debug)]
+struct Unflagged<'a> {
+    der: CertificateDer<'static>,
+    /// The signed part of the original, and its offset.
+    signed: &'a [u8],
+    signed_at: usize,
+}
+
+impl<'a> Unflagged<'a> {
+    fn new(original: &'a [u8], role: Role) -> Result<Self, Error> {
+        let Certificate { signed, extensions, .. } =
+            Certificate::parse(original).map_err(|_| Error::BadDer)?;
+        let offset = |byte: *const u8| byte.addr() - original.as_ptr().addr();
+        let ca_flag = extensions.ca_flag.filter(|_| role == Role::EndEntity);
+        let mut der = original.to_vec();
+        for flag in extensions.critical_policy_flags.into_iter().chain(ca_flag) {
+            der[offset(ptr::from_ref(flag))] = 0;
+        }
+        Ok(Self { der: der.into(), signed, signed_at: offset(signed.as_ptr()) })
+    }
+
+    /// Returns the signed part of the original, if `message` is that of the copy.
+    fn original_of(&self, message: &[u8]) -> Option<&'a [u8]> {
+        (self.der[self.signed_at..][..self.signed.len()] == *message).then_some(self.signed)
+    }
 }
 
 /// Verifies the signature of the original certificate, although webpki sees the changed one.
 #[derive(Debug)]
 struct OriginalSignature<'a> {
     algorithm: Algorithm,
-    original: &'a [u8],
-    changed: &'a [u8],
+    copies: &'a [&'a Unflagged<'a>],
 }
 
 impl SignatureVerificationAlgorithm for OriginalSignature<'_> {
@@ -167,7 +217,8 @@ impl SignatureVerificationAlgorithm for OriginalSignature<'_> {
         message: &[u8],
         signature: &[u8],
     ) -> Result<(), InvalidSignature> {
-        let message = if message == self.changed { self.original } else { message };
+        let original = self.copies.iter().find_map(|copy| copy.original_of(message));
+        let message = original.unwrap_or(message);
         self.algorithm.verify_signature(public_key, message, signature)
     }
 
