@@ -11,7 +11,7 @@ use bytes::Bytes;
 
 use super::Cluster;
 use super::diagnosis::FailedRequest;
-use super::replay::Replay;
+use super::replay::{Replay, incomplete};
 use super::rpc::Method;
 use crate::error::{Error, Result};
 use crate::proto::{Event, RangeRequest, is_deletion};
@@ -38,7 +38,7 @@ pub struct Past<'c> {
     read: Option<(Bytes, i64, Option<Pair>)>,
     returned: usize,
     pub edge: Edge,
-    /// Set to the server's version if the newest events may be missing.
+    /// Set to the server's version if a replay found no events, but the server did not confirm that there are none.
     pub uncertain: Option<String>,
 }
 
@@ -103,8 +103,24 @@ impl<'c> Past<'c> {
     /// Returns the next version, or `None` at the end.
     ///
     /// # Errors
-    /// A request failed.
+    /// A request failed, or versions may be missing.
     pub async fn next(&mut self) -> Result<Option<Version>> {
+        let version = self.next_unconfirmed().await?;
+        if self.uncertain.is_some() {
+            return Err(incomplete("the server does not confirm that it has no further events")
+                .hint(
+                    "try again with a longer --command-timeout, as a user who may read all keys",
+                ));
+        }
+        Ok(version)
+    }
+
+    /// Returns the next version even if others may be missing. Only for callers that report [`Past::uncertain`], and
+    /// write nothing.
+    ///
+    /// # Errors
+    /// A request failed.
+    pub async fn next_unconfirmed(&mut self) -> Result<Option<Version>> {
         let limit = self.request.limit;
         if limit > 0 && self.returned >= limit {
             return Ok(None);
@@ -120,7 +136,7 @@ impl<'c> Past<'c> {
                         Held::Pair(pair) => {
                             let version = self.with_before(pair, false).await?;
                             // If the previous version is compacted, all others are too.
-                            if version.before.is_some() || version.pair.version <= 1 {
+                            if version.before.is_some() || is_creation(&version.pair) {
                                 self.steps = Steps::Walk(version.pair.mod_revision - 1);
                             }
                             break Some(version);
@@ -162,7 +178,7 @@ impl<'c> Past<'c> {
         self.request = History { limit: 0, keys_only: true, ..request.clone() };
         self.steps = Steps::Walk(request.last);
         let mut all = Vec::new();
-        while let Some(Version { pair, deleted, .. }) = self.next().await? {
+        while let Some(Version { pair, deleted, .. }) = self.next_unconfirmed().await? {
             all.push(Mark { key: pair.key, revision: pair.mod_revision, deleted });
         }
         (self.request, self.read, self.returned) = (request, None, 0);
@@ -222,7 +238,7 @@ impl<'c> Past<'c> {
             key: key.to_vec(),
             revision,
             keys_only: self.request.keys_only,
-            serializable: true,
+            serializable: self.has_members(),
             ..Range::default()
         };
         let mut answer = self.cluster.read(range.clone()).await;
@@ -244,7 +260,7 @@ impl<'c> Past<'c> {
 
     /// Reads the previous version of a pair.
     async fn with_before(&mut self, pair: Pair, deleted: bool) -> Result<Version> {
-        let before = if deleted || pair.version > 1 {
+        let before = if deleted || !is_creation(&pair) {
             match self.held(&pair.key.clone(), pair.mod_revision - 1).await? {
                 Held::Pair(before) => Some(before),
                 Held::Nothing | Held::Compacted => None,
@@ -279,8 +295,13 @@ impl<'c> Past<'c> {
     /// Returns the oldest revision that can be read, or `None` if nothing was compacted.
     async fn oldest(&self) -> Result<Option<i64>> {
         let key = Some(self.request.key.clone()).filter(|key| !key.is_empty()).unwrap_or(vec![0]);
-        let first =
-            Range { key, revision: 1, keys_only: true, serializable: true, ..Range::default() };
+        let first = Range {
+            key,
+            revision: 1,
+            keys_only: true,
+            serializable: self.has_members(),
+            ..Range::default()
+        };
         let request = RangeRequest::from(first.clone());
         match self.cluster.read(first).await {
             Ok(_) => Ok(None),
@@ -311,6 +332,10 @@ impl<'c> Past<'c> {
         }
         let limit = self.request.limit.saturating_sub(self.returned);
         self.collect(first, missing_at, limit, &mut marks).await?;
+        let was_compacted = self.edge.oldest.is_some_and(|oldest| oldest > first);
+        if marks.back().is_some_and(|newest| !newest.deleted) && !was_compacted {
+            return Err(incomplete("the key was deleted, but the server did not send that event"));
+        }
         Ok(marks.into())
     }
 
@@ -367,13 +392,24 @@ impl<'c> Past<'c> {
             prev_kv: self.request.ascending && !self.request.keys_only,
             ..Watch::default()
         };
-        Replay::begin(follower.get().unwrap_or(cluster), watch, last).await
+        Ok(Replay::begin(follower.get().unwrap_or(cluster), watch, last, self.header.revision)
+            .await)
+    }
+
+    /// Returns whether the server is a cluster with members. kine is not, and rejects serializable reads.
+    fn has_members(&self) -> bool {
+        self.header.member_id != 0
     }
 
     fn update_edge(&mut self, replay: &Replay<'_>) {
         self.edge.oldest = replay.compacted.or(self.edge.oldest);
-        self.uncertain = replay.uncertain.clone().or(self.uncertain.take());
+        self.uncertain = replay.uncertain().or(self.uncertain.take());
     }
+}
+
+/// Returns whether a pair is the first version of its key. kine does not count versions.
+fn is_creation(pair: &Pair) -> bool {
+    pair.version <= 1 && pair.create_revision == pair.mod_revision
 }
 
 /// Converts an event to a version.

@@ -35,13 +35,13 @@ impl Source<'_> {
 }
 
 impl Past<'_> {
-    /// Returns the next version, or `None` at the end.
+    /// Returns the next version, or `None` at the end. The caller must report [`Past::uncertain`].
     ///
     /// # Errors
     /// A request failed, or the file is corrupt.
     pub async fn next(&mut self) -> Result<Option<Version>> {
         match self {
-            Self::Cluster(past) => past.next().await,
+            Self::Cluster(past) => past.next_unconfirmed().await,
             Self::File(past) => past.next_version(),
         }
     }
@@ -71,7 +71,7 @@ impl Past<'_> {
         }
     }
 
-    /// Returns the server's version if the newest events may be missing.
+    /// Returns the server's version if events may be missing.
     #[must_use]
     pub fn uncertain(&self) -> Option<&str> {
         match self {
