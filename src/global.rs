@@ -41,7 +41,7 @@ pub struct Global {
     /// Log requests and retries to standard error
     #[arg(long, global = true, hide = true)]
     pub debug: bool,
-    /// Timeout for connecting; 0 for --command-timeout
+    /// Timeout of one attempt to connect; 0 for none
     #[arg(long, global = true, hide = true, value_name = "DURATION", default_value = "2s", value_parser = arg::duration)]
     pub dial_timeout: GoDuration,
     /// Domain to query for SRV records of endpoints
@@ -150,6 +150,10 @@ impl Global {
     #[must_use]
     pub fn endpoints(&self) -> Vec<String> {
         let all = self.endpoints.iter().flat_map(|record| &record.0);
+        // pflag passes the list on as text, in which a single empty element (`""`) looks like an empty list.
+        if all.clone().eq([""]) {
+            return Vec::new();
+        }
         all.map(|text| text.trim().to_owned()).collect()
     }
 

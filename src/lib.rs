@@ -16,6 +16,7 @@ pub(crate) mod color;
 pub(crate) mod context;
 pub mod contexts;
 pub(crate) mod discovery;
+pub(crate) mod dns;
 pub(crate) mod env;
 pub mod error;
 pub mod export;

@@ -80,7 +80,7 @@ async fn connect_with_retries(
     loop {
         let cause = match connect_once(target, index, alone, deadline).await {
             Ok(conn) => return Ok(conn),
-            Err(cause) => scheme::verify(cause, &target.endpoints[index], deadline).await,
+            Err(cause) => scheme::verify(cause, &target.endpoints, index, deadline).await,
         };
         let cause = cause.or_earlier(earlier.take());
         target.log_debug(format_args!("{}: {cause}", target.endpoints[index]));
@@ -117,7 +117,7 @@ async fn connect_once(
             open_http2(stream, target, index, alone, attempt_deadline()).await
         }
         Address::Tcp { host, port } => {
-            if let Some(proxy) = Proxy::for_host(host, *port) {
+            if let Some(proxy) = Proxy::among(&target.endpoints, host, *port) {
                 let deadline = attempt_deadline();
                 let tunnel =
                     with_deadline(deadline, Cause::ConnectTimeout, proxy.tunnel(host, *port))

@@ -15,7 +15,7 @@ pub enum Address {
         /// TCP port.
         port: u16,
     },
-    /// A Unix domain socket.
+    /// A Unix domain socket, which is abstract if the path begins with a NUL byte.
     Unix(PathBuf),
     /// An invalid address, with the reason as the official client words it.
     Invalid(String),
@@ -55,8 +55,8 @@ impl Endpoint {
         match scheme.as_str() {
             "unix" => Self::unix(text, rest, Transport::Auto),
             "unixs" => Self::unix(text, rest, Transport::Tls),
-            "http" => Self::tcp(text, host_of_url(rest), Transport::PlainText),
-            "https" => Self::tcp(text, host_of_url(rest), Transport::Tls),
+            "http" => Self::url(text, rest, Transport::PlainText),
+            "https" => Self::url(text, rest, Transport::Tls),
             "" => Self::tcp(text, rest, Transport::Auto),
             _ => Self {
                 address: Address::Invalid(format!(
@@ -66,6 +66,15 @@ impl Endpoint {
                 ..Self::tcp(text, text, Transport::Auto)
             },
         }
+    }
+
+    fn url(text: &str, rest: &str, transport: Transport) -> Self {
+        let mut endpoint = Self::tcp(text, host_of_url(rest), transport);
+        if let Address::Tcp { host, .. } = &mut endpoint.address {
+            // In a URL, the percent sign before an IPv6 zone is itself encoded (RFC 6874).
+            *host = host.replacen("%25", "%", 1);
+        }
+        endpoint
     }
 
     fn tcp(text: &str, authority: &str, transport: Transport) -> Self {
@@ -89,6 +98,9 @@ impl Endpoint {
     fn unix(text: &str, rest: &str, transport: Transport) -> Self {
         let path = rest.strip_prefix("//").unwrap_or(rest);
         let base = path.rsplit('/').next().unwrap_or_default();
+        // As in Go, `@` stands for the NUL byte of an abstract socket.
+        let path =
+            path.strip_prefix('@').map_or_else(|| path.to_owned(), |name| format!("\0{name}"));
         Self {
             text: redact::endpoint(text),
             address: Address::Unix(PathBuf::from(path)),

@@ -52,7 +52,7 @@ impl Plugins {
 fn target(wrapped: &WrappedKey) -> Target {
     let timeout = wrapped.plugin.timeout;
     Target {
-        endpoints: vec![Endpoint::parse(&wrapped.plugin.endpoint)],
+        endpoints: vec![endpoint(&wrapped.plugin.endpoint)],
         tls: None,
         login: Login::None,
         timeouts: Timeouts { dial: Some(timeout), command: timeout },
@@ -60,6 +60,14 @@ fn target(wrapped: &WrappedKey) -> Target {
         limits: Limits::OFFICIAL,
         awaits_names: false,
         debug: false,
+    }
+}
+
+/// Parses the endpoint of a plugin. For Kubernetes, `unix:///@name` is an abstract socket (`k8s.io/kms`, `ParseEndpoint`).
+fn endpoint(text: &str) -> Endpoint {
+    match text.strip_prefix("unix:///@").or_else(|| text.strip_prefix("unix:/@")) {
+        Some(name) => Endpoint::parse(&format!("unix:@{name}")),
+        None => Endpoint::parse(text),
     }
 }
 

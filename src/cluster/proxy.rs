@@ -1,17 +1,26 @@
 //! Support for `HTTPS_PROXY` and `NO_PROXY` with `CONNECT` tunnels, as in Go's `http.ProxyFromEnvironment`. Loopback
 //! addresses are never proxied.
 
-use std::net::IpAddr;
+use std::fmt::Display;
+use std::io;
+use std::net::{IpAddr, SocketAddr};
 
-use http::Uri;
-use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio::task::JoinSet;
 
 use super::cause::Cause;
+use super::endpoint::{Address, Endpoint};
+use super::resolver::resolve;
+use crate::go::address::{parse_ip, split_host_port};
+use crate::go::errno;
+use crate::go::url::Url;
+
+/// The port of a proxy without one. grpc-go ignores the scheme of the proxy, and never uses TLS or SOCKS for it.
+const DEFAULT_PORT: &str = "443";
 
 /// An HTTP proxy.
-pub struct Proxy(Intercept);
+pub struct Proxy(Url);
 
 impl Proxy {
     /// Returns the proxy for a host, if the environment sets one. `HTTP_PROXY` is ignored.
@@ -29,59 +38,106 @@ impl Proxy {
         if is_excluded(host, port, &except) {
             return None;
         }
-        let matcher = Matcher::builder().https(proxy).build();
-        let uri: Uri = format!("https://{}", authority(host, port)).parse().ok()?;
-        matcher.intercept(&uri).map(Self)
+        let url = match Url::parse(&proxy) {
+            Ok(url) if !url.host.is_empty() => Ok(url),
+            without_host => Url::parse(&format!("http://{proxy}")).or(without_host),
+        };
+        url.ok().map(Self)
+    }
+
+    /// Returns the proxy for the host of one of several endpoints. As in grpc-go, no endpoint uses it if the first one
+    /// does not.
+    #[must_use]
+    pub fn among(endpoints: &[Endpoint], host: &str, port: u16) -> Option<Self> {
+        if let Address::Tcp { host, port } = &endpoints.first()?.address {
+            Self::for_host(host, *port)?;
+        }
+        Self::for_host(host, port)
     }
 
     /// Opens a tunnel through the proxy.
     pub async fn tunnel(&self, host: &str, port: u16) -> Result<TcpStream, Cause> {
-        let uri = self.0.uri();
-        let name = uri.host().unwrap_or_default();
-        let proxy = authority(name, uri.port_u16().unwrap_or(80));
-        let failed = |why: &str| Cause::Proxy(format!("through the proxy {proxy}: {why}"));
-        let mut stream =
-            TcpStream::connect(&proxy).await.map_err(|err| failed(&err.to_string()))?;
+        let (name, own_port) = self.address();
+        let through = |why: &str| format!("through the proxy {}: {why}", authority(name, own_port));
+        let failed = |err: io::Error| Cause::Proxy(through(&errno::message(&err)));
+        let own_port =
+            own_port.parse().map_err(|_| Cause::ProxyRefused(through("invalid port")))?;
+        let addresses = resolve(name, own_port).await.map_err(|cause| {
+            let kind = if cause.is_permanent() { Cause::ProxyRefused } else { Cause::Proxy };
+            kind(through(&cause.to_string()))
+        })?;
+        let mut stream = connect(addresses).await.map_err(failed)?;
         let place = authority(host, port);
         let mut request = format!("CONNECT {place} HTTP/1.1\r\nHost: {place}\r\n");
         request.push_str("User-Agent: grpc-go/1.82.1\r\n");
-        if let Some(Ok(login)) = self.0.basic_auth().map(http::HeaderValue::to_str) {
-            request = format!("{request}Proxy-Authorization: {login}\r\n");
+        if let Some(login) = self.0.credentials() {
+            let login = base64_simd::STANDARD.encode_to_string(login);
+            request = format!("{request}Proxy-Authorization: Basic {login}\r\n");
         }
         request.push_str("\r\n");
-        stream.write_all(request.as_bytes()).await.map_err(|err| failed(&err.to_string()))?;
-        let head = read_response_head(&mut stream).await.map_err(|err| failed(&err.to_string()))?;
-        let status = String::from_utf8_lossy(head.split(|&b| b == b'\r').next().unwrap_or(&[]));
-        match status.split(' ').nth(1) {
-            Some(code) if code.starts_with('2') => Ok(stream),
-            _ => Err(failed(&format!("it responds with {status:?}"))),
+        stream.write_all(request.as_bytes()).await.map_err(failed)?;
+        let head = read_response_head(&mut stream).await.map_err(failed)?;
+        let head = String::from_utf8_lossy(&head);
+        let status = head.lines().next().unwrap_or_default();
+        let why = through(&format!("it responds with {status:?}"));
+        match status.split_ascii_whitespace().nth(1).and_then(|code| code.parse().ok()) {
+            Some(200..300_u16) => Ok(stream),
+            Some(408 | 429 | 500 | 502..=504) => Err(Cause::Proxy(why)),
+            _ => Err(Cause::ProxyRefused(why)),
+        }
+    }
+
+    /// Returns the host and the port of the proxy.
+    fn address(&self) -> (&str, &str) {
+        match split_host_port(&self.0.host) {
+            Some(("", port)) => ("localhost", port),
+            Some(address) => address,
+            None => (self.0.host.trim_matches(['[', ']']), DEFAULT_PORT),
         }
     }
 }
 
+/// Connects to the address that accepts first.
+async fn connect(addresses: Vec<SocketAddr>) -> io::Result<TcpStream> {
+    let mut attempts: JoinSet<_> = addresses.into_iter().map(TcpStream::connect).collect();
+    let mut error = io::ErrorKind::AddrNotAvailable.into();
+    while let Some(attempt) = attempts.join_next().await {
+        match attempt? {
+            // Nagle's algorithm would delay small requests.
+            Ok(stream) => return stream.set_nodelay(true).map(|()| stream),
+            Err(err) => error = err,
+        }
+    }
+    Err(error)
+}
+
 /// Reads up to the empty line. Reads single bytes, because the data after it belongs to the tunnel.
-async fn read_response_head(stream: &mut TcpStream) -> std::io::Result<Vec<u8>> {
+async fn read_response_head(stream: &mut TcpStream) -> io::Result<Vec<u8>> {
     const MOST: usize = 16 << 10;
     let mut head = Vec::new();
-    while !head.ends_with(b"\r\n\r\n") {
+    while !head.ends_with(b"\n\r\n") && !head.ends_with(b"\n\n") {
         if head.len() == MOST {
-            return Err(std::io::Error::other("its response does not end"));
+            return Err(io::Error::other("its response does not end"));
         }
         head.push(stream.read_u8().await?);
     }
     Ok(head)
 }
 
+/// Parses an IP address without its zone. An IPv4-mapped address counts as IPv4.
+fn ip(host: &str) -> Option<IpAddr> {
+    Some(parse_ip(host.as_bytes()).ok()?.to_canonical())
+}
+
 fn is_loopback(host: &str) -> bool {
-    host.eq_ignore_ascii_case("localhost")
-        || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+    host.eq_ignore_ascii_case("localhost") || ip(host).is_some_and(|address| address.is_loopback())
 }
 
 /// Returns whether `NO_PROXY` excludes a host, with the rules of Go's `golang.org/x/net/http/httpproxy`: `.name`
 /// matches subdomains, but not the domain itself.
 fn is_excluded(host: &str, port: u16, except: &str) -> bool {
     let host = host.trim().to_ascii_lowercase();
-    let address: Option<IpAddr> = host.parse().ok();
+    let address = ip(&host);
     except.split(',').map(|entry| entry.trim().to_ascii_lowercase()).any(|entry| {
         if entry == "*" {
             return true;
@@ -100,7 +156,7 @@ fn is_excluded(host: &str, port: u16, except: &str) -> bool {
         };
         let named = match name.parse::<IpAddr>() {
             Ok(named) => address == Some(named),
-            Err(_) => matches_domain(&host, name),
+            Err(_) => address.is_none() && matches_domain(&host, name),
         };
         named && wanted.is_none_or(|wanted| wanted == port.to_string())
     })
@@ -128,7 +184,7 @@ fn is_in_network(address: IpAddr, network: IpAddr, bits: u32) -> bool {
     differ.leading_zeros() >= bits
 }
 
-fn authority(host: &str, port: u16) -> String {
+fn authority(host: &str, port: impl Display) -> String {
     if host.contains(':') && !host.starts_with('[') {
         format!("[{host}]:{port}")
     } else {

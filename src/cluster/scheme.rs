@@ -27,7 +27,12 @@ const TLS_PROBE: &[u8] = b"\x16\x03\x01\0\x04\x01\0\0\0\r\n\r\n";
 
 /// Returns a permanent cause if the scheme proves to be wrong, and a temporary one if it does not. Causes that are not
 /// about the scheme are returned unchanged.
-pub async fn verify(cause: Cause, endpoint: &Endpoint, deadline: Option<Instant>) -> Cause {
+pub async fn verify(
+    cause: Cause,
+    endpoints: &[Endpoint],
+    index: usize,
+    deadline: Option<Instant>,
+) -> Cause {
     let probe = match cause {
         Cause::ClosedEarly => TLS_PROBE,
         Cause::Tls(TlsCause::NotTls, _) => HTTP2_PROBE,
@@ -35,7 +40,8 @@ pub async fn verify(cause: Cause, endpoint: &Endpoint, deadline: Option<Instant>
     };
     let end = Instant::now() + PROBE_TIMEOUT;
     let end = deadline.map_or(end, |deadline| deadline.min(end));
-    let response = timeout_at(end, Box::pin(first_byte(endpoint, probe))).await.ok().flatten();
+    let response =
+        timeout_at(end, Box::pin(first_byte(endpoints, index, probe))).await.ok().flatten();
     match (cause, response) {
         (Cause::ClosedEarly, Some(TLS_ALERT)) => Cause::TlsRequired,
         (Cause::Tls(..), None | Some(TLS_ALERT)) => {
@@ -46,12 +52,12 @@ pub async fn verify(cause: Cause, endpoint: &Endpoint, deadline: Option<Instant>
 }
 
 /// Sends a probe on a new connection, and returns the first byte of the response.
-async fn first_byte(endpoint: &Endpoint, probe: &[u8]) -> Option<u8> {
-    match &endpoint.address {
+async fn first_byte(endpoints: &[Endpoint], index: usize, probe: &[u8]) -> Option<u8> {
+    match &endpoints[index].address {
         Address::Invalid(_) => None,
         Address::Unix(path) => exchange(UnixStream::connect(path).await.ok()?, probe).await,
         Address::Tcp { host, port } => {
-            let stream = match Proxy::for_host(host, *port) {
+            let stream = match Proxy::among(endpoints, host, *port) {
                 Some(proxy) => proxy.tunnel(host, *port).await.ok()?,
                 None => TcpStream::connect(&*resolve(host, *port).await.ok()?).await.ok()?,
             };

@@ -74,6 +74,14 @@ impl Url {
         url.fragment = printed(fragment, escape(&decoded, Part::Fragment), Part::Fragment);
         Ok(url)
     }
+
+    /// Returns the decoded `user:password`, if the URL has a user. The password may be empty.
+    #[must_use]
+    pub fn credentials(&self) -> Option<Vec<u8>> {
+        let user = self.user.as_ref()?;
+        let (name, password) = user.split_once(':').unwrap_or((user, ""));
+        unescape(&format!("{name}:{password}"), Part::User).ok()
+    }
 }
 
 fn parse(text: &str) -> Result<Url, String> {

@@ -28,6 +28,7 @@ cause_tests! {
     // No connection.
     Address => missing_port_is_reported;
     NameNotFound => unknown_host_name_is_reported;
+    NameServer => failing_name_server_is_retried_and_reported;
     Refused => refused_connection_is_reported;
     NoRoute => unreachable_network_is_reported;
     Socket => missing_unix_socket_is_reported;
@@ -180,6 +181,10 @@ fn unknown_host_name_is_reported() {
         "could not resolve the name \"no-such-name.invalid\"",
         "check the name",
     );
+}
+
+fn failing_name_server_is_retried_and_reported() {
+    crate::connection::network::inside("names::failing_servers");
 }
 
 fn refused_connection_is_reported() {

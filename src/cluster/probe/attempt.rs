@@ -107,7 +107,8 @@ impl Attempt {
                 let attempt = Self { resolved: Some(Resolved::Socket), ..attempt };
                 match with_deadline(late.0, late.1, connecting).await {
                     Ok(stream) => {
-                        let attempt = attempt.with_connection(path.display().to_string(), begun);
+                        let shown = path.display().to_string().replace('\0', "@");
+                        let attempt = attempt.with_connection(shown, begun);
                         attempt.negotiate(stream, target, endpoint, deadline).await
                     }
                     Err(cause) => attempt.fail(Stage::Tcp, cause),
@@ -125,8 +126,13 @@ impl Attempt {
                         Err(cause) => attempt.fail(Stage::Tcp, cause),
                     };
                 }
-                match with_deadline(late.0, late.1, resolve(host, *port)).await {
+                // As for other commands, the dial timeout begins after the lookup.
+                let limit = deadline.max(begun + target.timeouts.command);
+                let late =
+                    Cause::NameServer { host: host.clone(), why: "no response in time".to_owned() };
+                match with_deadline(Some(limit), late, resolve(host, *port)).await {
                     Ok(addresses) => {
+                        let deadline = deadline + begun.elapsed();
                         let resolved = match addresses.as_slice() {
                             [one] if host.parse() == Ok(one.ip()) => Resolved::Address(one.ip()),
                             all => Resolved::Addresses(all.iter().map(SocketAddr::ip).collect()),

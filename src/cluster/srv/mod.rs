@@ -1,16 +1,9 @@
 //! DNS discovery of endpoints (`--discovery-srv`) with SRV records, in the order and with the messages of the official
 //! client (etcd 3.7.1 `client/pkg/srv.GetClient`, Go 1.26 `net.LookupSRV`).
 
-use hickory_proto::rr::{RData, RecordType};
-
+pub use crate::dns::NameServers;
+use crate::dns::{self, LookupError, SrvRecord};
 use crate::error::{Error, Result};
-
-mod dns;
-mod system;
-
-pub use system::NameServers;
-
-use dns::LookupError;
 
 /// The result of a discovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,14 +28,13 @@ pub async fn discover(
         name => format!("{kind}-{name}"),
     };
     let (tls, plain) = (service("etcd-client-ssl"), service("etcd-client"));
-    let (tls, plain) =
-        tokio::join!(lookup(&tls, domain, servers, 0), lookup(&plain, domain, servers, 1));
+    let (tls, plain) = tokio::join!(lookup(&tls, domain, servers), lookup(&plain, domain, servers));
     let (tls, plain) = match (tls, plain) {
         (Err(tls), Err(plain)) => return Err(no_records(domain, &tls, &plain)),
         (tls, plain) => (tls.unwrap_or_default(), plain.unwrap_or_default()),
     };
-    let mut endpoints: Vec<String> = tls.iter().map(|target| target.endpoint("https")).collect();
-    let plain = plain.iter().map(|target| target.endpoint("http"));
+    let mut endpoints: Vec<String> = tls.iter().map(|target| endpoint("https", target)).collect();
+    let plain = plain.iter().map(|target| endpoint("http", target));
     let mut ignored = Vec::new();
     if insecure {
         endpoints.extend(plain);
@@ -66,46 +58,16 @@ fn no_records(domain: &str, tls: &LookupError, plain: &LookupError) -> Error {
     }
 }
 
-/// An SRV record.
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct SrvRecord {
-    priority: u16,
-    weight: u16,
-    port: u16,
-    /// Includes the trailing dot, which is part of the endpoint.
-    host: String,
-}
-
-impl SrvRecord {
-    fn endpoint(&self, scheme: &str) -> String {
-        format!("{scheme}://{}:{}", self.host, self.port)
-    }
+fn endpoint(scheme: &str, target: &SrvRecord) -> String {
+    format!("{scheme}://{}:{}", target.host, target.port)
 }
 
 async fn lookup(
     service: &str,
     domain: &str,
     servers: &NameServers,
-    turn: usize,
 ) -> Result<Vec<SrvRecord>, LookupError> {
-    let name = format!("_{service}._tcp.{domain}");
-    let answers = dns::lookup(&name, domain, RecordType::SRV, servers, turn).await?;
-    let mut targets: Vec<SrvRecord> = answers
-        .iter()
-        .filter_map(|record| match &record.data {
-            RData::SRV(srv) => Some(SrvRecord {
-                priority: srv.priority,
-                weight: srv.weight,
-                port: srv.port,
-                host: srv.target.to_ascii(),
-            }),
-            _ => None,
-        })
-        .collect();
-    if targets.iter().any(|target| !dns::is_domain_name(&target.host)) {
-        let words = "DNS response contained records which contain invalid names";
-        return Err(LookupError::other(domain, None, words));
-    }
+    let mut targets = dns::lookup_srv(service, domain, servers).await?;
     sort(&mut targets, |below| fastrand::usize(..below));
     Ok(targets)
 }

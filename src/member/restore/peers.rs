@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::net::{IpAddr, ToSocketAddrs};
+use std::net::IpAddr;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use crate::arg::peer_urls;
+use crate::dns;
 use crate::error::{Error, Result};
 use crate::go::address::{parse_ip, split_host_port};
 use crate::go::json;
@@ -230,10 +231,11 @@ fn resolve(url: &Url, until: Instant) -> Result<Url, String> {
     let text = url.to_string();
     // Go treats a missing port as port 0.
     let port = if port.is_empty() { "0" } else { port };
-    let place =
-        if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
+    let port = port.parse().map_err(|_| format!("address {port}: invalid port"))?;
+    let host = host.replacen("%25", "%", 1);
     loop {
-        let found = place.to_socket_addrs().map(|mut all| all.next());
+        let limit = until.saturating_duration_since(Instant::now());
+        let found = dns::lookup_host_blocking(&host, port, limit).map(|all| all.first().copied());
         let why = match found {
             Ok(Some(address)) => {
                 let address = address.to_string();

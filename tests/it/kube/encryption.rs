@@ -1,4 +1,6 @@
 use std::fs;
+use std::os::linux::net::SocketAddrExt as _;
+use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
 
 use aes::Aes256;
 use aes_gcm::AesGcm;
@@ -12,7 +14,7 @@ use sha2::Sha256;
 
 use super::{assert_same, bytes, cluster, fixture};
 use crate::support::kms::Plugin;
-use crate::support::{Etcd, Run, ours};
+use crate::support::{Etcd, Run, ours, relay};
 
 const KEY: &[u8] = b"/registry/secrets/default/s1";
 
@@ -312,4 +314,23 @@ fn kms_plugin_at_the_configured_socket_unwraps_keys() {
             "{said}"
         );
     }
+}
+
+#[test]
+fn kms_plugin_is_reached_at_an_abstract_socket() {
+    let plugin = Plugin::start(Some(&[1; 32]));
+    let (name, socket) = (format!("kms-{:x}", fastrand::u64(..)), plugin.socket());
+    let config = socket.with_file_name("config.yaml");
+    let listener = UnixListener::bind_addr(&SocketAddr::from_abstract_name(&name).unwrap());
+    relay::from_socket(listener.unwrap(), move || UnixStream::connect(&socket));
+    let text = format!(
+        "kind: EncryptionConfiguration\nresources:\n- resources: [secrets]\n  providers:\n  \
+         - kms: {{name: plug, endpoint: 'unix:///@{name}', timeout: 20s}}\n"
+    );
+    fs::write(&config, text).unwrap();
+    let [stored, _] = encrypted_with_kms(&[1; 32], &[2; 32]);
+    let (config, key) = (config.to_str().unwrap(), str::from_utf8(KEY).unwrap());
+    let run = Run::ours(["kube", "decode", "--encryption-config", config, "--key", key]);
+    let decoded = run.stdin(&stored).outcome();
+    assert!(decoded.text().ends_with("\ntype: t\n"), "{decoded}");
 }

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 
 /// A TCP or Unix connection.
-trait Connection: Read + Write + Send + Sized + 'static {
+pub trait Connection: Read + Write + Send + Sized + 'static {
     fn duplicate(&self) -> io::Result<Self>;
     fn close(&self);
 }
@@ -39,9 +39,18 @@ impl Connection for UnixStream {
 /// Creates a Unix socket that forwards to a server.
 pub fn at_path(path: &Path, server: SocketAddr) {
     let listener = UnixListener::bind(path).expect("could not create a socket");
+    from_socket(listener, move || TcpStream::connect(server));
+}
+
+/// Forwards each connection to a Unix socket to one that `connect` opens.
+pub fn from_socket<C: Connection>(
+    listener: UnixListener,
+    connect: impl Fn() -> io::Result<C> + Send + 'static,
+) {
     thread::spawn(move || {
         for client in listener.incoming().flatten() {
-            thread::spawn(move || forward_streams(client, TcpStream::connect(server)?));
+            let server = connect();
+            thread::spawn(move || forward_streams(client, server?));
         }
     });
 }
@@ -186,8 +195,8 @@ pub fn forward(one: TcpStream, other: TcpStream) -> io::Result<()> {
     forward_streams(one, other)
 }
 
-fn forward_streams<C: Connection>(client: C, server: TcpStream) -> io::Result<()> {
-    let (mut from_client, mut to_server) = (client.duplicate()?, server.try_clone()?);
+fn forward_streams(client: impl Connection, server: impl Connection) -> io::Result<()> {
+    let (mut from_client, mut to_server) = (client.duplicate()?, server.duplicate()?);
     let upload = thread::spawn(move || {
         let _ = io::copy(&mut from_client, &mut to_server);
         to_server.close();

@@ -3,6 +3,9 @@
 //! Each test runs this program again in new user, network and mount namespaces, or is skipped if these are not
 //! permitted.
 
+mod names;
+mod zone;
+
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::process::Command;
@@ -20,9 +23,9 @@ const INSIDE: &str = "IN_A_NETWORK_OF_ITS_OWN";
 /// This machine's address in the namespace, which is not a loopback address.
 const ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 9, 9, 9);
 
-/// Runs an ignored test of this file in a new network namespace.
+/// Runs an ignored test of this module in a new network namespace.
 #[track_caller]
-fn inside(test: &str) {
+pub fn inside(test: &str) {
     let folder = Folder::new();
     let conf = folder.write("resolv.conf", format!("nameserver {ADDRESS}\noptions timeout:1\n"));
     let in_namespace = |script: &str| {
@@ -211,8 +214,8 @@ fn discovery() {
 }
 
 /// Starts a proxy that supports `CONNECT`, and records the requests. It rejects tunnels to port 9.
-fn start_proxy() -> (SocketAddr, Arc<Mutex<Vec<String>>>) {
-    let listener = TcpListener::bind(("127.0.0.1", 0)).expect("could not bind a port");
+fn start_proxy_at(port: u16) -> (SocketAddr, Arc<Mutex<Vec<String>>>) {
+    let listener = TcpListener::bind(("127.0.0.1", port)).expect("could not bind a port");
     let address = listener.local_addr().expect("no local address");
     let requests = Arc::new(Mutex::new(Vec::new()));
     let recorded = Arc::clone(&requests);
@@ -261,7 +264,7 @@ fn proxies() {
     start_name_server(ADDRESS, &[("etcd.test", ADDRESS), ("www.etcd.test", ADDRESS)], &[]);
     let server = etcd.address().parse().expect("host and port");
     let port = relay::at_address(&ADDRESS.to_string(), server).expect("could not bind the address");
-    let (proxy, requests) = start_proxy();
+    let (proxy, requests) = start_proxy_at(0);
     let proxy_url = format!("http://{proxy}");
     let without_scheme = proxy.to_string();
     let with_password = format!("http://user:pass%20word@{proxy}");
@@ -338,4 +341,31 @@ fn proxies() {
     let stderr = refused.said();
     assert!(stderr.contains("403") && stderr.contains(&without_scheme), "{refused}");
     assert!(!stderr.contains("pass"), "the password is printed\n{refused}");
+}
+
+#[test]
+fn a_proxy_that_starts_late_and_is_overloaded_is_waited_for_as_by_the_official_client() {
+    inside("late_proxy");
+}
+
+#[test]
+#[ignore = "another test runs it in a network namespace"]
+fn late_proxy() {
+    if !is_inside() {
+        return;
+    }
+    let etcd = Etcd::start();
+    let port = relay::at_address(&ADDRESS.to_string(), etcd.address().parse().unwrap()).unwrap();
+    let line = [&format!("--endpoints=etcd.test:{port}"), "put", "a", "b", "--command-timeout=20s"];
+    for (run, proxy) in [(Run::ours(line), "127.0.0.1:81"), (Run::reference(line), "127.0.0.1:82")]
+    {
+        std::thread::spawn(move || {
+            std::thread::sleep(std::time::Duration::from_millis(700));
+            let listener = TcpListener::bind(proxy)?;
+            let (mut first, _) = listener.accept()?;
+            first.write_all(b"HTTP/1.1 503 Service Unavailable\nContent-Length: 0\n\n")?;
+            listener.incoming().try_for_each(|client| tunnel(client?, &Mutex::default()))
+        });
+        run.env("HTTPS_PROXY", proxy).outcome().assert_prints("OK\n");
+    }
 }

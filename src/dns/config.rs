@@ -1,8 +1,10 @@
 //! The DNS configuration of the system: resolv.conf, parsed like Go.
 
-use std::fs;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
+use std::{env, fs};
+
+use super::literal;
 
 /// Name servers and options of resolv.conf(5).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,6 +25,10 @@ pub struct NameServers {
     pub tcp: bool,
     /// Whether queries set the AD flag (`trust-ad`).
     pub trust_ad: bool,
+    /// Whether the query for IPv6 addresses waits for that for IPv4 addresses (`single-request`).
+    pub single_request: bool,
+    /// Whether queries use EDNS, which some routers reject. `GODEBUG=netedns0=0` disables it, as in Go.
+    pub edns: bool,
 }
 
 impl NameServers {
@@ -31,7 +37,9 @@ impl NameServers {
     pub fn from_system() -> Self {
         let text = fs::read("/etc/resolv.conf").unwrap_or_default();
         let host = fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-        Self::parse(&String::from_utf8_lossy(&text), host.trim())
+        let edns =
+            !env::var("GODEBUG").is_ok_and(|all| all.split(',').any(|one| one == "netedns0=0"));
+        Self { edns, ..Self::parse(&String::from_utf8_lossy(&text), host.trim()) }
     }
 
     /// Uses only these servers, without search domains.
@@ -46,6 +54,8 @@ impl NameServers {
             rotate: false,
             tcp: false,
             trust_ad: false,
+            single_request: false,
+            edns: true,
         }
     }
 
@@ -59,8 +69,7 @@ impl NameServers {
             match words.next() {
                 // The usual limit.
                 Some("nameserver") if conf.servers.len() < 3 => {
-                    let server = words.next().and_then(|word| word.parse::<IpAddr>().ok());
-                    conf.servers.extend(server.map(|server| SocketAddr::new(server, 53)));
+                    conf.servers.extend(words.next().and_then(|word| literal::parse(word, 53)));
                 }
                 Some("domain") => {
                     if let Some(domain) = words.next() {
@@ -105,6 +114,7 @@ impl NameServers {
             None => match word {
                 "rotate" => self.rotate = true,
                 "use-vc" | "usevc" | "tcp" => self.tcp = true,
+                "single-request" | "single-request-reopen" => self.single_request = true,
                 "trust-ad" => self.trust_ad = true,
                 _ => {}
             },
