@@ -13,7 +13,7 @@ use crate::kube::when::Change;
 use crate::listing::{Fields, Value};
 use crate::output::{Decode, warn};
 use crate::reply::Pair;
-use crate::survey::content::Content;
+use crate::survey::content::{Content, Text};
 use crate::survey::patch::{Side, unified};
 use crate::survey::search::{Found, Pattern, search};
 
@@ -166,6 +166,7 @@ impl Values {
         (new_name, new): (String, Option<&Pair>),
         patch: bool,
     ) -> Difference {
+        let differ = old.zip(new).is_some_and(|(old, new)| old.value != new.value);
         let (mut before, mut after) = (None, None);
         for (plain, pair) in [(&mut before, old), (&mut after, new)] {
             if let Some(pair) = pair {
@@ -188,9 +189,28 @@ impl Values {
             name,
             text: content.map(|content| content.text()),
         };
-        let patch = unified(&side(old_name, old), &side(new_name, new)).into();
-        Difference { patch, by }
+        let mut patch = unified(&side(old_name, old), &side(new_name, new));
+        if differ
+            && patch.is_empty()
+            && let Some((before, after)) = before.as_deref().zip(after.as_deref())
+        {
+            patch = format!("{}\n", invisible_change(before, after)).into();
+        }
+        Difference { patch: patch.into(), by }
     }
+}
+
+/// Describes how two stored values differ that are printed alike. They have been decrypted if possible.
+fn invisible_change(old: &[u8], new: &[u8]) -> String {
+    let text = |value, managed_fields| Content::read(value, managed_fields).0.text();
+    let what = match text(old, false) {
+        _ if old == new => "only the encryption differs",
+        Text::Hidden(why) => return format!("the stored bytes differ: {why}"),
+        shown if shown != text(new, false) => "only masked data differs",
+        _ if text(old, true) != text(new, true) => "only the managed fields differ",
+        _ => "only the encoding differs",
+    };
+    what.to_owned()
 }
 
 /// Returns a key as a single line of text.

@@ -221,3 +221,31 @@ fn a_comparison_of_no_keys_is_an_error() {
     let hinted = said.lines().find_map(|line| line.strip_prefix("hint: repeat the flag: etcdctl "));
     assert_differences(&ours(&etcd, &words(hinted.unwrap())), "M\t1\t1\tcfg/a\n");
 }
+
+#[test]
+fn a_change_that_a_patch_does_not_show_is_named() {
+    let etcd = Etcd::start();
+    let object = |manager: &str| {
+        format!(
+            r#"{{"apiVersion":"a.example/v1","kind":"A","metadata":{{"managedFields":[{{"manager":"{manager}"}}]}}}}"#
+        )
+    };
+    for (old, new, expected) in [
+        (object("a"), object("b"), "only the managed fields differ\n"),
+        (object("a"), object("a").replace(',', ", "), "only the encoding differs\n"),
+        ("[1,2]".into(), "[1, 2]".into(), "only the encoding differs\n"),
+        (
+            "k8s:enc:aescbc:v1:k:a".into(),
+            "k8s:enc:aescbc:v1:k:b".into(),
+            "the stored bytes differ: ",
+        ),
+    ] {
+        etcd.put(b"k", old.as_bytes());
+        let first = revision(&etcd);
+        etcd.put(b"k", new.as_bytes());
+        for line in [&format!("diff k --rev {first}"), "history k --patch --limit 1"] {
+            let outcome = ours(&etcd, &words(line));
+            assert!(outcome.text().contains(expected), "{outcome}");
+        }
+    }
+}
