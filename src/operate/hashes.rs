@@ -42,6 +42,12 @@ impl Hashes {
         self.known().all(|hash| Some(hash.compacted) == first)
     }
 
+    /// Returns whether a source has compacted the revision.
+    #[must_use]
+    pub fn is_any_compacted(&self) -> bool {
+        self.all.iter().any(|hash| hash.as_ref().is_err_and(is_compacted))
+    }
+
     /// Returns whether all known hashes are equal.
     #[must_use]
     pub fn are_equal(&self) -> bool {
@@ -91,8 +97,7 @@ pub async fn hash_all(sources: &[NamedSource<'_>], asked: i64) -> Hashes {
     let may_advance = asked <= 0 && !sources.iter().any(NamedSource::is_file);
     let mut hashes = hash_in_turn(sources, asked, false).await;
     for retry in 0..=RETRIES {
-        let mut errors = hashes.all.iter().filter_map(|hash| hash.as_ref().err());
-        let is_overtaken = errors.any(is_compacted) && (retry == 0 || may_advance);
+        let is_overtaken = hashes.is_any_compacted() && (retry == 0 || may_advance);
         if hashes.are_comparable() && !is_overtaken {
             break;
         }
@@ -102,6 +107,24 @@ pub async fn hash_all(sources: &[NamedSource<'_>], asked: i64) -> Hashes {
         hashes = hash_in_turn(sources, asked, true).await;
     }
     hashes
+}
+
+/// Hashes all sources at the latest revision that all have reached, but removes the files whose revision the others have
+/// compacted. Returns these too, the oldest first, each pinned at its revision.
+pub async fn hash_recent<'c>(sources: &mut Vec<NamedSource<'c>>) -> (Hashes, Vec<NamedSource<'c>>) {
+    let mut outdated = Vec::new();
+    loop {
+        let hashes = hash_all(sources, 0).await;
+        let is_oldest =
+            |file: &OfflineDatabase| file.span().is_ok_and(|span| span.current == hashes.revision);
+        let oldest = sources.iter().position(|source| source.file().is_some_and(is_oldest));
+        let Some(oldest) = oldest.filter(|_| hashes.is_any_compacted()) else {
+            return (hashes, outdated);
+        };
+        let mut file = sources.remove(oldest);
+        file.pinned.revision = hashes.revision;
+        outdated.push(file);
+    }
 }
 
 /// Hashes one source after another, because a member delays writes meanwhile. The leader comes after its followers, and

@@ -9,6 +9,36 @@ pub fn majority<T: PartialEq>(copies: &[T]) -> Option<&T> {
     copies.iter().find(|one| equal(one) * 2 > copies.len())
 }
 
+/// A key as it is in a backup.
+pub struct Backup {
+    pub copy: Option<Pair>,
+    /// The revision of the backup, if that is older than the one at which the other copies were read.
+    pub older_revision: Option<i64>,
+}
+
+impl Backup {
+    /// Returns whether a copy is that of the backup, or `None` if it may have been changed or deleted since.
+    #[must_use]
+    pub fn matches(&self, copy: Option<&Pair>) -> Option<bool> {
+        let is_unchanged = |revision| copy.is_some_and(|pair| pair.mod_revision <= revision);
+        self.older_revision.is_none_or(is_unchanged).then(|| self.copy.as_ref() == copy)
+    }
+}
+
+/// Returns for each copy whether it is wrong: it differs from the majority, or else from a backup that not all differ
+/// from.
+#[must_use]
+pub fn outliers(copies: &[Option<Pair>], backup: Option<&Backup>) -> Vec<bool> {
+    let contradicts = |copy: &Option<Pair>| {
+        backup.and_then(|backup| backup.matches(copy.as_ref())) == Some(false)
+    };
+    match majority(copies) {
+        Some(majority) => copies.iter().map(|copy| copy != majority).collect(),
+        None if copies.iter().all(contradicts) => vec![false; copies.len()],
+        None => copies.iter().map(contradicts).collect(),
+    }
+}
+
 /// How the copies of a key differ.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Difference {
@@ -64,6 +94,23 @@ mod tests {
             (&[1, 2, 3], None),
         ] {
             assert_eq!(majority(copies), expected, "{copies:?}");
+        }
+    }
+
+    #[test]
+    fn a_backup_only_decides_about_versions_that_it_can_have() {
+        let pair = |mod_revision, value: &'static str| {
+            Some(Pair { mod_revision, value: value.into(), ..Pair::default() })
+        };
+        let backup = Backup { copy: pair(5, "a"), older_revision: Some(7) };
+        for (copies, wrong) in [
+            ([pair(5, "a"), pair(5, "b")], [false, true]),
+            ([pair(4, "z"), pair(9, "b")], [true, false]),
+            ([pair(5, "a"), pair(9, "b")], [false, false]),
+            ([pair(5, "a"), None], [false, false]),
+            ([pair(5, "b"), pair(5, "c")], [false, false]),
+        ] {
+            assert_eq!(outliers(&copies, Some(&backup)), wrong, "{copies:?}");
         }
     }
 

@@ -10,7 +10,7 @@ use crate::go::redact;
 use crate::keyspace::hash::KeySpaceHash;
 use crate::operate::hashes;
 use crate::operate::members::Members;
-use crate::output::Output;
+use crate::output::{Output, warn};
 use crate::source::{NamedSource, Source};
 
 /// The flags that `endpoint hashkv` and `hashkv` have in common.
@@ -25,6 +25,11 @@ pub struct Flags {
     /// With --locate, compare revisions instead of values
     #[arg(long, requires = "locate")]
     keys_only: bool,
+    /// With --locate, print the values as unified diffs
+    ///
+    /// This is the default on a terminal. The data of Secrets is masked.
+    #[arg(long, requires = "locate", conflicts_with = "keys_only")]
+    patch: bool,
 }
 
 impl Flags {
@@ -35,7 +40,7 @@ impl Flags {
 
     #[must_use]
     pub fn options(self, revision: i64, yes: bool) -> Options {
-        let locate = locate::Options { keys_only: self.keys_only, yes };
+        let locate = locate::Options { keys_only: self.keys_only, patch: self.patch, yes };
         Options { revision, locate: self.locate.then_some(locate) }
     }
 }
@@ -104,13 +109,24 @@ pub async fn run<'m>(
     let member =
         |(name, cluster): &'m Member| NamedSource::new(name.clone(), Source::Cluster(cluster));
     let mut sources: Vec<_> = members.iter().map(member).chain(files).collect();
+    // Members can be compared with each other even if they have compacted the revision of a backup.
+    let (hashes, outdated) = if members.len() > 1 && options.revision <= 0 {
+        hashes::hash_recent(&mut sources).await
+    } else {
+        (hashes::hash_all(&sources, options.revision).await, Vec::new())
+    };
+    for NamedSource { name, pinned } in &outdated {
+        warn(&format!(
+            "{name} is not compared: its revision {} has been compacted; `etcdctl diff --snapshot {name}` compares its keys",
+            pinned.revision
+        ));
+    }
     let (all, noun) = (sources.len(), verdict::noun(&sources));
-    let hashes = hashes::hash_all(&sources, options.revision).await;
     let latest =
         if options.revision > 0 { None } else { hashes::latest_revisions(&sources, &hashes).await };
     let verdicts = verdict::verdicts(&hashes, latest.as_deref().unwrap_or_default());
     if options.locate.is_none() {
-        verdict::print(&sources, &hashes, &verdicts, &mut out)?;
+        verdict::print(&sources, &hashes, &verdicts, &outdated, &mut out)?;
     }
     let difference = verdict::error(&sources, &hashes, &verdicts, latest);
     // If the hashes are equal, the latest revisions differ.
@@ -123,7 +139,9 @@ pub async fn run<'m>(
     let differs = difference.as_ref().is_some_and(|err| err.exit == Exit::Differs);
     let mut causes = Vec::new();
     if let Some(options) = options.locate {
-        causes.extend(locate::run(&mut sources, last, differs, options, &mut out).await?);
+        causes.extend(
+            locate::run(&mut sources, outdated.last(), last, differs, options, &mut out).await?,
+        );
     }
     let error = match difference {
         None if failed == 0 => return Ok(()),

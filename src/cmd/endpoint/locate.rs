@@ -6,18 +6,19 @@ use bytes::Bytes;
 use ring::digest::{SHA256, digest};
 
 use super::{name_column, name_field};
-use crate::cmd::values::metadata;
+use crate::cmd::values::{Values, metadata, name_of};
 use crate::error::Result;
 use crate::hex;
 use crate::keyspace::hash::KeySpaceHash;
-use crate::listing::{Cell, Column, Head, Item, Value};
+use crate::kube::encryption::Keys;
+use crate::listing::{Cell, Column, Fields, Head, Item, Value};
 use crate::operate::confirm;
 use crate::operate::hashes::{bisection_steps, first_difference};
-use crate::output::{List, Output};
+use crate::output::{Format, List, Output};
 use crate::reply::Pair;
 use crate::source::merge::next_key;
 use crate::source::{self, NamedSource};
-use crate::survey::agreement::{Difference, majority};
+use crate::survey::agreement::{Backup, Difference, outliers};
 use crate::survey::differences::Differences;
 use crate::survey::selection::Selection;
 
@@ -26,6 +27,8 @@ use crate::survey::selection::Selection;
 pub struct Options {
     /// Compare revisions instead of values.
     pub keys_only: bool,
+    /// Print the values as unified diffs.
+    pub patch: bool,
     /// Do not ask before members are hashed many times.
     pub yes: bool,
 }
@@ -40,16 +43,26 @@ enum Scope {
     History,
 }
 
+/// The output of the keys that differ.
+struct Listing<'o, 's> {
+    list: List<'o>,
+    values: Values,
+    patch: bool,
+    outdated: Option<&'s NamedSource<'s>>,
+}
+
 /// Number of keys that are printed together.
 const BLOCK: usize = 100;
 
 /// Lists the keys that differ at the revision of the hash `last`, or at the latest one without it. If all are equal, lists
-/// those that differ at the first revision with a difference, and returns an explanation.
+/// those that differ at the first revision with a difference, and returns an explanation. `outdated` is a backup from
+/// before the last compaction.
 ///
 /// # Errors
 /// A source could not be read.
 pub async fn run(
     sources: &mut [NamedSource<'_>],
+    outdated: Option<&NamedSource<'_>>,
     last: Option<KeySpaceHash>,
     differs: bool,
     options: Options,
@@ -63,7 +76,11 @@ pub async fn run(
     ];
     let revision = last.map_or(0, |hash| hash.revision);
     let fields = vec![("revision", Value::Number(revision))];
-    let mut listing = out.list(&Head { columns, fields })?;
+    let patch =
+        options.patch || (out.is_persons() && out.format == Format::Simple && !options.keys_only);
+    let rows = out.list(&Head { columns, fields })?;
+    let mut listing =
+        Listing { list: rows, values: Values::with_keys(Keys::default()), patch, outdated };
     let scope = if options.keys_only { Scope::Revisions } else { Scope::All };
     let mut explanation = None;
     if differs
@@ -76,7 +93,7 @@ pub async fn run(
             list_history(sources, last, options.yes, &mut listing).await?
         });
     }
-    listing.end(&Vec::new())?;
+    listing.list.end(&Vec::new())?;
     Ok(explanation)
 }
 
@@ -85,7 +102,7 @@ async fn list_history(
     sources: &mut [NamedSource<'_>],
     last: KeySpaceHash,
     yes: bool,
-    listing: &mut List<'_>,
+    listing: &mut Listing<'_, '_>,
 ) -> Result<String> {
     let question = format!(
         "All keys are equal, so their history differs. To locate the difference, each member is hashed up to {} times, which delays writes. Continue?",
@@ -106,7 +123,7 @@ async fn list_keys(
     sources: &mut [NamedSource<'_>],
     revision: i64,
     scope: Scope,
-    listing: &mut List<'_>,
+    listing: &mut Listing<'_, '_>,
 ) -> Result<usize> {
     for source in &mut *sources {
         source.pinned.revision = revision;
@@ -120,8 +137,19 @@ async fn list_keys(
         let all = || source.stream(&selection, keys_only);
         streams.push(differing.flatten().unwrap_or_else(all));
     }
+    // Files follow the members.
+    let has_backup =
+        !keys_only && matches!(&*sources, [first, .., last] if !first.is_file() && last.is_file());
+    let outdated = listing.outdated.filter(|_| !keys_only && !has_backup);
+    streams.extend(outdated.map(|file| file.stream(&selection, false)));
     let (mut copies, mut items, mut found) = (Vec::new(), Vec::new(), 0);
     while next_key(&mut streams, &mut copies).await? {
+        let copy = match outdated {
+            Some(_) => copies.pop(),
+            None => copies.last().filter(|_| has_backup).cloned(),
+        };
+        let older_revision = outdated.map(|file| file.pinned.revision);
+        let backup = copy.map(|copy| Backup { copy, older_revision });
         if keys_only {
             // etcd 3.7 does not return leases without values.
             copies.iter_mut().flatten().for_each(|pair| pair.lease = 0);
@@ -131,15 +159,17 @@ async fn list_keys(
             continue;
         }
         if let Some(difference) = Difference::between(&copies) {
-            items.push(item(sources, key, difference, scope, &copies));
+            items.push(
+                listing.item(sources, key, difference, scope, &copies, backup.as_ref()).await,
+            );
             found += 1;
             if items.len() >= BLOCK {
-                listing.items(&items)?;
+                listing.list.items(&items)?;
                 items.clear();
             }
         }
     }
-    listing.items(&items)?;
+    listing.list.items(&items)?;
     Ok(found)
 }
 
@@ -156,48 +186,85 @@ async fn differing_keys(
     source::differences(&sources, selection, true, &mut |_| {}).await
 }
 
-fn item(
-    sources: &[NamedSource<'_>],
-    key: Bytes,
-    difference: Difference,
-    scope: Scope,
-    copies: &[Option<Pair>],
-) -> Item {
-    let name = match (scope, difference) {
-        // etcd 3.7 counts the versions in its index.
-        (Scope::History, _) | (Scope::Revisions, Difference::Bytes) => "history",
-        (_, difference) => difference.name(),
-    };
-    let (mut members, mut revisions, mut outliers) = (Vec::new(), Vec::new(), Vec::new());
-    let majority = majority(copies);
-    for (source, copy) in sources.iter().zip(copies) {
-        let mut fields = vec![name_field(source)];
-        if let Some(pair) = copy {
-            fields.extend(metadata(pair));
-            if scope == Scope::Revisions {
-                fields.retain(|(name, _)| *name != "value_bytes");
-            } else if difference == Difference::Bytes {
-                let hash = hex::encode(digest(&SHA256, &pair.value).as_ref());
-                fields.push(("value_sha256", Value::Text(hash)));
+impl Listing<'_, '_> {
+    async fn item(
+        &mut self,
+        sources: &[NamedSource<'_>],
+        key: Bytes,
+        difference: Difference,
+        scope: Scope,
+        copies: &[Option<Pair>],
+        backup: Option<&Backup>,
+    ) -> Item {
+        let name = match (scope, difference) {
+            // etcd 3.7 counts the versions in its index.
+            (Scope::History, _) | (Scope::Revisions, Difference::Bytes) => "history",
+            (_, difference) => difference.name(),
+        };
+        let (mut members, mut revisions, mut blamed, mut sides) = (vec![], vec![], vec![], vec![]);
+        for ((source, copy), is_wrong) in sources.iter().zip(copies).zip(outliers(copies, backup)) {
+            let copy = copy.as_ref();
+            let mut fields = vec![name_field(source)];
+            if let Some(pair) = copy {
+                fields.extend(self.fields(pair, difference, scope).await);
             }
+            let matches = backup.and_then(|backup| backup.matches(copy));
+            fields.extend(matches.map(|matches| ("matches_backup", Value::Bool(matches))));
+            members.push(Value::Object(fields));
+            revisions.push(copy.map_or("-".to_owned(), |pair| pair.mod_revision.to_string()));
+            blamed.extend(is_wrong.then_some(source.name.as_str()));
+            let judgment = match matches {
+                Some(true) => "  as in the backup",
+                Some(false) => "  not as in the backup",
+                None => "",
+            };
+            sides.push((is_wrong, (format!("{}{judgment}", source.name), copy)));
         }
-        members.push(Value::Object(fields));
-        revisions.push(copy.as_ref().map_or("-".to_owned(), |pair| pair.mod_revision.to_string()));
-        if majority.is_some_and(|majority| majority != copy) {
-            outliers.push(source.name.as_str());
+        let mut fields =
+            vec![("key", Value::Bytes(key.clone())), ("difference", Value::from(name))];
+        if scope == Scope::History {
+            let revision = sources.first().map_or(0, |source| source.pinned.revision);
+            fields.push(("revision", Value::Number(revision)));
         }
+        fields.push(("members", Value::List(members)));
+        let last = if self.patch {
+            sides.sort_by_key(|&(is_wrong, _)| is_wrong);
+            let patch = self.patches(sides.into_iter().map(|(_, side)| side)).await;
+            let mut lines = [name_of(&key).as_bytes(), b"\n", &patch].concat();
+            lines.pop_if(|byte| *byte == b'\n');
+            fields.push(("patch", Value::Bytes(patch.into())));
+            Cell::Lines(lines.into())
+        } else {
+            Cell::Key(key)
+        };
+        let texts = [name.to_owned(), revisions.join(" "), blamed.join(" ")];
+        Item { fields, cells: texts.into_iter().map(Cell::Text).chain([last]).collect() }
     }
-    let mut fields = vec![("key", Value::Bytes(key.clone())), ("difference", Value::from(name))];
-    if scope == Scope::History {
-        let revision = sources.first().map_or(0, |source| source.pinned.revision);
-        fields.push(("revision", Value::Number(revision)));
+
+    async fn fields(&mut self, pair: &Pair, difference: Difference, scope: Scope) -> Fields {
+        let mut fields = metadata(pair);
+        if scope == Scope::Revisions {
+            fields.retain(|(name, _)| *name != "value_bytes");
+            return fields;
+        }
+        if difference == Difference::Bytes {
+            let hash = hex::encode(digest(&SHA256, &pair.value).as_ref());
+            fields.push(("value_sha256", Value::Text(hash)));
+        }
+        fields.push(("value", self.values.field(pair).await));
+        fields
     }
-    fields.push(("members", Value::List(members)));
-    let cells = vec![
-        Cell::Text(name.to_owned()),
-        Cell::Text(revisions.join(" ")),
-        Cell::Text(outliers.join(" ")),
-        Cell::Key(key),
-    ];
-    Item { fields, cells }
+
+    /// Returns unified diffs from the first copy to each other one.
+    async fn patches(
+        &mut self,
+        mut sides: impl Iterator<Item = (String, Option<&Pair>)>,
+    ) -> Vec<u8> {
+        let mut text = Vec::new();
+        let Some(first) = sides.next() else { return text };
+        for other in sides {
+            text.extend(self.values.compare(first.clone(), other, true).await.patch);
+        }
+        text
+    }
 }

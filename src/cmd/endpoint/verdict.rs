@@ -96,11 +96,12 @@ pub fn noun(sources: &[NamedSource<'_>]) -> &'static str {
     }
 }
 
-/// Prints a row for each source.
+/// Prints a row for each source, and for each file that is too old to be compared.
 pub fn print(
     sources: &[NamedSource<'_>],
     hashes: &Hashes,
     verdicts: &[Verdict],
+    outdated: &[NamedSource<'_>],
     out: &mut Output,
 ) -> Result<()> {
     let columns = vec![
@@ -129,6 +130,19 @@ pub fn print(
         fields.push(("verdict", Value::from(verdict.name())));
         cells.push(Cell::Text(verdict.name().to_owned()));
         items.push(Item { fields, cells });
+    }
+    for file in outdated {
+        let (revision, verdict) = (file.pinned.revision, Verdict::Inconclusive.name());
+        let fields = vec![
+            name_field(file),
+            ("revision", Value::Number(revision)),
+            ("verdict", Value::from(verdict)),
+        ];
+        let (name, verdict) = (Cell::Text(file.name.clone()), Cell::Text(verdict.to_owned()));
+        items.push(Item {
+            fields,
+            cells: vec![name, Cell::Number(revision), Cell::Empty, Cell::Empty, verdict],
+        });
     }
     let mut list = out.list(&Head { columns, fields: Vec::new() })?;
     list.items(&items)?;

@@ -232,8 +232,46 @@ fn a_backup_is_compared_with_its_cluster_after_writes_and_a_compaction() {
         run_at(&cluster.members[0], "put key 5").assert_succeeds();
         run_at(&cluster.members[0], "compaction latest").assert_succeeds();
         let outcome = ours(&cluster, &format!("{COMPARE} --snapshot {backup}"));
-        outcome.assert_fails(2, "3 of 4 members and files could not be hashed");
-        assert!(outcome.said().contains("revision has been compacted"), "{outcome}");
+        assert_eq!(
+            (outcome.status, outcome.text().matches("\tsame\n").count()),
+            (0, 3),
+            "{outcome}"
+        );
+        assert!(outcome.text().ends_with("\t\t\tinconclusive\n"), "{outcome}");
+        assert!(outcome.said().starts_with(&format!("{backup} is not compared: ")), "{outcome}");
+    }
+}
+
+#[test]
+fn both_values_are_shown_and_a_backup_decides_between_two_members() {
+    let (mut cluster, revisions) = cluster(servers::any());
+    let folder = TempDir::new().unwrap();
+    let backup = folder.path().join("night.db").display().to_string();
+    run_at(&cluster.members[0], &format!("snapshot save {backup}")).assert_succeeds();
+    doctor(&mut cluster, 1, |data| change_value(data, revisions["current"]));
+    let (good, bad) = (cluster.members[0].endpoint(), cluster.members[1].endpoint());
+    for commands in [&[][..], &["put a 1", "compaction latest --physical", "put a 2"]] {
+        for text in commands {
+            run_at(&cluster.members[0], text).assert_succeeds();
+        }
+        // A linearizable read waits until the member has caught up.
+        run_at(&cluster.members[1], "get a").assert_succeeds();
+        let locate = |flags: &str| {
+            let text = format!(
+                "--endpoints {bad},{good} endpoint hashkv --locate --snapshot {backup} {flags}"
+            );
+            Run::ours(words(&text)).outcome()
+        };
+        let outcome = locate("--patch");
+        let head = format!(
+            "\t{bad}\tkey\n--- {good}  as in the backup\n+++ {bad}  not as in the backup\n"
+        );
+        let is_shown =
+            [&*head, "\n-3\n", "\n+2\n"].iter().all(|part| outcome.text().contains(part));
+        assert!(outcome.status == 1 && is_shown, "{outcome}");
+        let members = &rows(&locate("-w jsonl"))[0]["members"];
+        assert_eq!([0, 1].map(|at| members[at]["matches_backup"].clone()), [false, true]);
+        assert_ne!(members[0]["value"], members[1]["value"]);
     }
 }
 
