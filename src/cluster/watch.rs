@@ -66,6 +66,7 @@ pub struct Watches<'a> {
     requested: VecDeque<usize>,
     updates: VecDeque<WatchUpdate>,
     progress_wanted: bool,
+    returns_confirmations: bool,
 }
 
 #[derive(Default)]
@@ -94,6 +95,7 @@ impl Cluster {
             requested: VecDeque::new(),
             updates: VecDeque::new(),
             progress_wanted: false,
+            returns_confirmations: false,
         }
     }
 
@@ -114,6 +116,13 @@ impl Watches<'_> {
     #[must_use]
     pub fn quiet(mut self) -> Self {
         self.stream.is_quiet = true;
+        self
+    }
+
+    /// Also returns the response with `created` that precedes the events on each new connection.
+    #[must_use]
+    pub fn with_confirmations(mut self) -> Self {
+        self.returns_confirmations = true;
         self
     }
 
@@ -273,6 +282,9 @@ impl Watches<'_> {
             // A watch for new events starts here, even if the connection is lost before the first event.
             let now = response.header.map_or(0, |header| header.revision);
             watch.resume.revision = now.saturating_add(1);
+        }
+        if self.returns_confirmations {
+            self.updates.push_back(WatchUpdate { watch: position, response, end: None });
         }
         Ok(())
     }

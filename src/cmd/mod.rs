@@ -40,6 +40,7 @@ pub(crate) mod region;
 pub(crate) mod role;
 pub(crate) mod snapshot;
 pub(crate) mod top;
+pub(crate) mod tracker;
 pub(crate) mod tree;
 pub mod txn;
 pub(crate) mod undo;

@@ -12,15 +12,16 @@ use tokio::time::{Instant, interval_at};
 
 use self::copy::Copy;
 use crate::arg;
-use crate::checkpoint::{Checkpoint, wait_until_due};
+use crate::checkpoint::{Scope, Witness};
 use crate::cluster::Cluster;
 use crate::cluster::tls::TlsFiles;
 use crate::cluster::watch::WatchUpdate;
+use crate::cmd::tracker::{Tracker, wait_until_due};
 use crate::context::{ClusterConfig, Context};
 use crate::error::{Error, Result};
 use crate::login;
 use crate::output::{self, Format};
-use crate::proto::is_deletion;
+use crate::proto::{ResponseHeader, is_deletion};
 use crate::request::{Delete, Operation, Put, Range, RangeEnd, Txn, Watch};
 use crate::terminal::SignalListener;
 
@@ -51,6 +52,8 @@ pub struct Args {
     #[arg(long, value_name = "N", default_value = "128", value_parser = arg::uint)]
     max_txn_ops: u64,
     /// Record progress in FILE and resume from it
+    ///
+    /// The file is rejected with other prefixes or clusters, and after either cluster was restored.
     #[arg(long, value_name = "FILE", value_parser = arg::path())]
     checkpoint: Option<PathBuf>,
     /// Prefix that replaces --prefix at the destination
@@ -90,7 +93,9 @@ pub async fn run(mut args: Args, cx: &mut Context) -> Result<()> {
     };
     let destination = destination.clone();
     cx.set_output(&Format::WITHOUT_RAW)?;
-    let checkpoint = args.checkpoint.take().map(|path| Checkpoint::open(&path)).transpose()?;
+    let keys = KeyMapping::new(&args);
+    let checkpoint =
+        args.checkpoint.take().map(|path| Tracker::open(path, keys.scope())).transpose()?;
     let destination = cx.cluster_of(args.destination_config(destination).await?)?;
     destination.login().await?;
     let source = cx.cluster().await?.clone();
@@ -101,7 +106,6 @@ pub async fn run(mut args: Args, cx: &mut Context) -> Result<()> {
             "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one";
         return Err(Error::bad_args(words));
     }
-    let keys = KeyMapping::new(&args);
     let most = usize::try_from(args.max_txn_ops).unwrap_or(usize::MAX);
     let mut mirror = Mirror {
         source,
@@ -162,6 +166,11 @@ impl KeyMapping {
         Self { prefix, dest_prefix: theirs }
     }
 
+    fn scope(&self) -> Scope {
+        let (key, range_end) = RangeEnd::Prefix.bounds(self.prefix.clone());
+        Scope { key, range_end, dest_prefix: Some(self.dest_prefix.clone()) }
+    }
+
     fn copy(&self, key: &[u8]) -> Vec<u8> {
         [&self.dest_prefix, key.strip_prefix(self.prefix.as_slice()).unwrap_or(key)].concat()
     }
@@ -175,7 +184,7 @@ struct Mirror {
     /// Maximum number of writes per transaction, or 0 for no limit.
     max_txn_ops: usize,
     writes: Arc<AtomicU64>,
-    checkpoint: Option<Checkpoint>,
+    checkpoint: Option<Tracker>,
     /// The changes that have not been written. All are of one revision.
     changes: Vec<Operation>,
     revision: i64,
@@ -184,12 +193,18 @@ struct Mirror {
 impl Mirror {
     /// Mirrors until an error occurs.
     async fn run(&mut self, revision: i64) -> Result<()> {
-        let reached = self.checkpoint.as_ref().map_or(0, Checkpoint::revision);
-        let reached = match (reached, revision) {
-            (1.., _) => reached,
+        let recorded = self.checkpoint.as_ref().map_or(0, Tracker::revision);
+        let reached = match (recorded, revision) {
+            (1.., _) => recorded,
             (_, 2..) => revision - 1,
             _ => self.copy().await?,
         };
+        if let Some(checkpoint) = &mut self.checkpoint {
+            checkpoint.verify_destination(&self.destination).await?;
+            if recorded == 0 {
+                checkpoint.start_after(&self.source, reached).await?;
+            }
+        }
         self.follow(reached.saturating_add(1)).await
     }
 
@@ -217,7 +232,9 @@ impl Mirror {
                 match &mut copy {
                     // The first key is written separately, to check that the destination accepts writes.
                     None => {
-                        self.destination.put(put).await?;
+                        let witness = Witness::new(&put.key, &put.value, 0);
+                        let written = self.destination.put(put).await?.message.header;
+                        self.wrote(written, Some(witness))?;
                         self.writes.fetch_add(1, Ordering::Relaxed);
                         let done = Arc::clone(&self.writes);
                         copy = Some(Copy::new(&self.destination, self.max_txn_ops, done));
@@ -229,17 +246,13 @@ impl Mirror {
         if let Some(copy) = copy {
             copy.finish().await?;
         }
-        if let Some(checkpoint) = &mut self.checkpoint {
-            checkpoint.reached(&header, header.revision)?;
-            checkpoint.write()?;
-        }
         Ok(header.revision)
     }
 
     /// Mirrors all changes from a revision on.
     async fn follow(&mut self, revision: i64) -> Result<()> {
         let source = self.source.clone();
-        let mut watches = source.watches();
+        let mut watches = source.watches().with_confirmations();
         watches.add(Watch {
             key: self.keys.prefix.clone(),
             end: RangeEnd::Prefix,
@@ -257,6 +270,11 @@ impl Mirror {
                 }
             };
             match update {
+                Some(update) if update.response.created => {
+                    if let Some(checkpoint) = &mut self.checkpoint {
+                        checkpoint.verify_source(&source).await?;
+                    }
+                }
                 Some(update) if update.response.compact_revision != 0 => {
                     let words = "etcdserver: mvcc: required revision has been compacted";
                     let hint = "start again without --rev and without the --checkpoint file";
@@ -278,11 +296,8 @@ impl Mirror {
 
     /// Applies the changes of a response, with one transaction per revision.
     async fn apply(&mut self, update: WatchUpdate) -> Result<()> {
-        let (reached, response) = (update.revision(), update.response);
-        let header = response.header.unwrap_or_default();
-        if let Some(checkpoint) = &self.checkpoint {
-            checkpoint.is_of(&header)?;
-        }
+        let pending = self.checkpoint.as_mut().map(|checkpoint| checkpoint.receive(&update));
+        let (pending, response) = (pending.transpose()?, update.response);
         for event in response.events {
             let deleted = is_deletion(&event);
             let Some(kv) = event.kv else { continue };
@@ -302,10 +317,10 @@ impl Mirror {
         if !response.fragment {
             self.commit().await?;
         }
-        match &mut self.checkpoint {
-            Some(checkpoint) => checkpoint.reached(&header, reached),
-            None => Ok(()),
+        if let Some((checkpoint, pending)) = self.checkpoint.as_mut().zip(pending) {
+            checkpoint.settle(pending);
         }
+        Ok(())
     }
 
     async fn commit(&mut self) -> Result<()> {
@@ -314,14 +329,26 @@ impl Mirror {
             return Ok(());
         }
         let many = u64::try_from(changes.len()).unwrap_or(u64::MAX);
-        self.destination().txn(Txn { success: changes, ..Txn::default() }).await?;
+        let witness = changes.iter().find_map(|change| match change {
+            Operation::Put(put) if self.checkpoint.is_some() => {
+                Some(Witness::new(&put.key, &put.value, 0))
+            }
+            _ => None,
+        });
+        let written = self.destination().txn(Txn { success: changes, ..Txn::default() }).await?;
         self.writes.fetch_add(many, Ordering::Relaxed);
-        Ok(())
+        self.wrote(written.message.header, witness)
+    }
+
+    /// Records a write to the destination, if there is a checkpoint.
+    fn wrote(&mut self, header: Option<ResponseHeader>, put: Option<Witness>) -> Result<()> {
+        let header = header.unwrap_or_default();
+        self.checkpoint.as_mut().map_or(Ok(()), |checkpoint| checkpoint.wrote(&header, put))
     }
 
     /// Writes the checkpoint, if there is one with unwritten progress.
     fn write_checkpoint(&mut self) -> Result<()> {
-        self.checkpoint.as_mut().map_or(Ok(()), Checkpoint::write)
+        self.checkpoint.as_mut().map_or(Ok(()), Tracker::write)
     }
 }
 

@@ -5,25 +5,30 @@ use std::path::PathBuf;
 
 use super::{for_each_event, print, unwrap_keys};
 use crate::arg;
-use crate::checkpoint::{Checkpoint, wait_until_due};
+use crate::checkpoint::Scope;
 use crate::cluster::Cluster;
 use crate::cluster::kms::Plugins;
 use crate::cluster::watch::WatchUpdate;
+use crate::cmd::tracker::{Tracker, wait_until_due};
 use crate::error::{Error, Exit, Result};
 use crate::kube::encryption::Keys;
 use crate::output::{self, Format, Output};
-use crate::proto::{Event, KeyValue, ResponseHeader, WatchResponse};
+use crate::proto::{Event, KeyValue, WatchResponse};
 use crate::reply::{Fact, Reply, Value};
 use crate::request::{Range, Watch};
 
 const HEADING: &str = "Resuming";
+
+/// Replaces the usual hint about `--rev`, over which the resume file takes precedence.
+const COMPACTED_HINT: &str = "pass `--on-compacted resync` to print all current keys, or `--on-compacted skip` to continue with the oldest event";
 
 #[derive(Clone, Debug, clap::Args)]
 #[group(skip)]
 pub struct Flags {
     /// Record progress in FILE and resume from it
     ///
-    /// No event is missed. Events of the last 200 ms may be printed again.
+    /// No event is missed. Events of the last 200 ms may be printed again. Once the file exists, --rev is ignored. It is
+    /// rejected with other keys or another cluster, and after the cluster was restored.
     #[arg(long, help_heading = HEADING, value_name = "FILE", value_parser = arg::path())]
     resume_file: Option<PathBuf>,
     /// What to do if events were compacted
@@ -75,7 +80,7 @@ impl Consumer<'_> {
 pub struct Follower<'a> {
     pub cluster: &'a Cluster,
     pub watch: Watch,
-    checkpoint: Option<Checkpoint>,
+    checkpoint: Option<Tracker>,
     on_compacted: OnCompacted,
     /// The last revision whose events were processed.
     reached: i64,
@@ -85,23 +90,21 @@ impl<'a> Follower<'a> {
     /// Creates a watch that continues after the recorded revision. If there is none, the current revision is recorded.
     ///
     /// # Errors
-    /// The checkpoint file cannot be read or written, or belongs to another cluster.
+    /// The checkpoint file cannot be read or written, or belongs to other keys.
     pub async fn new(cluster: &'a Cluster, mut watch: Watch, flags: Flags) -> Result<Self> {
-        let mut checkpoint = flags.resume_file.as_deref().map(Checkpoint::open).transpose()?;
+        let (key, range_end) = watch.end.clone().bounds(watch.key.clone());
+        let scope = Scope { key, range_end, dest_prefix: None };
+        let mut checkpoint =
+            flags.resume_file.map(|path| Tracker::open(path, scope)).transpose()?;
         if let Some(checkpoint) = &mut checkpoint {
-            // Whoever may watch a range may read its first key.
-            let (key, _) = watch.end.clone().bounds(watch.key.clone());
-            let now = Range { key, count_only: true, ..Range::default() };
-            let header = cluster.range(now).await?.header();
-            checkpoint.is_of(&header)?;
+            let header = checkpoint.header(cluster, 0).await?;
             if checkpoint.revision() > 0 {
                 watch.revision = checkpoint.revision().saturating_add(1);
             } else {
                 if watch.revision == 0 {
                     watch.revision = header.revision.saturating_add(1);
                 }
-                checkpoint.reached(&header, watch.revision.saturating_sub(1))?;
-                checkpoint.write()?;
+                checkpoint.start_after(cluster, watch.revision.saturating_sub(1)).await?;
             }
         }
         let reached = watch.revision.saturating_sub(1);
@@ -114,7 +117,7 @@ impl<'a> Follower<'a> {
     /// # Errors
     /// The server ended the watch, or the consumer failed.
     pub async fn run(&mut self, consumer: &mut Consumer<'_>) -> Result<()> {
-        let mut watches = self.cluster.watches().requiring_leader();
+        let mut watches = self.cluster.watches().requiring_leader().with_confirmations();
         let wants_progress = self.watch.progress_notify;
         // Progress notifications advance the recorded revision while there are no events, so that it is not compacted.
         let with_progress = |watch: &Watch| Watch { progress_notify: true, ..watch.clone() };
@@ -130,10 +133,19 @@ impl<'a> Follower<'a> {
             let canceled_error =
                 || Error::new(Exit::Interrupted, "watch is canceled by the server");
             let Some(update) = update else { return Err(canceled_error()) };
+            if update.response.created {
+                if let Some(checkpoint) = &mut self.checkpoint {
+                    checkpoint.verify_source(self.cluster).await?;
+                }
+                continue;
+            }
             let oldest = update.response.compact_revision;
             if let Some(end) = &update.end {
                 if oldest == 0 || self.on_compacted == OnCompacted::Fail {
-                    let canceled_error = end.causes.add_to(canceled_error());
+                    let mut canceled_error = end.causes.add_to(canceled_error());
+                    if oldest > 0 {
+                        canceled_error = canceled_error.hint(COMPACTED_HINT);
+                    }
                     self.record()?;
                     consumer.take(update).await?;
                     return Err(canceled_error);
@@ -147,32 +159,31 @@ impl<'a> Follower<'a> {
                     ));
                     oldest
                 };
+                self.reached = self.watch.revision.saturating_sub(1);
+                if let Some(checkpoint) = &mut self.checkpoint {
+                    checkpoint.start_after(self.cluster, self.reached).await?;
+                }
                 watches.add(with_progress(&self.watch));
                 continue;
             }
-            let header = update.response.header.unwrap_or_default();
-            let reached = update.revision();
+            let pending = self.checkpoint.as_mut().map(|checkpoint| checkpoint.receive(&update));
+            let pending = pending.transpose()?;
+            self.reached = self.reached.max(update.revision());
             if wants_progress || !update.response.events.is_empty() {
                 consumer.take(update).await?;
             }
-            self.reach(&header, reached)?;
-        }
-    }
-
-    fn reach(&mut self, header: &ResponseHeader, revision: i64) -> Result<()> {
-        self.reached = self.reached.max(revision);
-        match &mut self.checkpoint {
-            Some(checkpoint) => checkpoint.reached(header, revision),
-            None => Ok(()),
+            if let Some((checkpoint, pending)) = self.checkpoint.as_mut().zip(pending) {
+                checkpoint.settle(pending);
+            }
         }
     }
 
     fn record(&mut self) -> Result<()> {
-        self.checkpoint.as_mut().map_or(Ok(()), Checkpoint::write)
+        self.checkpoint.as_mut().map_or(Ok(()), Tracker::write)
     }
 
     /// Passes all current keys to the consumer. Returns the revision to continue from.
-    async fn resync(&mut self, oldest: i64, consumer: &mut Consumer<'_>) -> Result<i64> {
+    async fn resync(&self, oldest: i64, consumer: &mut Consumer<'_>) -> Result<i64> {
         let Watch { key, end, .. } = self.watch.clone();
         let mut pages = self.cluster.range(Range { key, end, ..Range::default() }).await?;
         let header = pages.header();
@@ -206,7 +217,6 @@ impl<'a> Follower<'a> {
         }
         consumer.out.is_resync = false;
         print_marker("RESYNCED", &[("revision", "Revision", header.revision)], consumer.out)?;
-        self.reach(&header, header.revision)?;
         Ok(header.revision.saturating_add(1))
     }
 }

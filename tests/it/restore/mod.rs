@@ -1,5 +1,6 @@
 //! `snapshot restore`: servers start with the restored data directories, which are identical to those of etcdutl.
 
+mod checkpoints;
 mod failures;
 mod official;
 mod servers;
