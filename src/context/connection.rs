@@ -79,20 +79,27 @@ impl Context {
         self.client(target)
     }
 
-    /// Returns the connection settings for these endpoints, with the TLS files and login of the flags.
-    pub async fn target_at(&mut self, endpoints: Vec<String>) -> Result<Target> {
+    /// Returns the connection settings for these endpoints, with the TLS files of the flags, and their login where it
+    /// may be sent.
+    pub async fn target_at(&mut self, mut endpoints: Vec<String>) -> Result<Target> {
         self.resolve(true).await?;
         let login = match &self.login {
             Some(login) => login.clone(),
             None => self.login.insert(login::login(&self.global).await?).clone(),
         };
-        let (global, files) = (&self.global, self.files());
+        let login = self.login_for(&mut endpoints, login);
+        let (files, wants_tls) = (self.files(), self.wants_tls());
+        self.target_of(ClusterConfig { endpoints, files, wants_tls, login })
+    }
+
+    /// Returns whether endpoints without a scheme use TLS.
+    pub(super) fn wants_tls(&self) -> bool {
+        let global = &self.global;
         // Since 3.6, --insecure-skip-tls-verify implies TLS.
-        let wants_tls = files.any()
+        self.files().any()
             || global.insecure_skip_tls_verify
             || !global.insecure_transport
-            || !(global.discovery_srv.is_empty() || global.insecure_discovery);
-        self.target_of(ClusterConfig { endpoints, files, wants_tls, login })
+            || !(global.discovery_srv.is_empty() || global.insecure_discovery)
     }
 
     /// Returns the error in the TLS files of the flags, if there is one.

@@ -1,11 +1,14 @@
 //! The context of a command: global flags, client and output.
 //!
-//! `settings.rs` resolves the flags, `connection.rs` creates clients, `output.rs` prints results and warnings.
+//! `settings.rs` resolves the flags, `connection.rs` creates clients, `credentials.rs` decides which of them log in,
+//! `output.rs` prints results and warnings.
 
 mod connection;
+mod credentials;
 mod output;
 mod settings;
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::sync::Arc;
 
@@ -47,6 +50,10 @@ pub struct Context {
     resolved: bool,
     /// Cached, so that the password is requested only once.
     login: Option<Login>,
+    /// The endpoints that the user has chosen, unlike those that members advertise.
+    given: BTreeSet<String>,
+    /// Why credentials were withheld, as far as that has been printed.
+    objections: Vec<credentials::Objection>,
     /// Cached, so that TLS files are read only once.
     tls: Vec<Arc<Tls>>,
     cluster: Option<Cluster>,
@@ -71,6 +78,8 @@ impl Context {
             environment,
             resolved: false,
             login: None,
+            given: BTreeSet::new(),
+            objections: Vec::new(),
             tls: Vec::new(),
             cluster: None,
             out: None,

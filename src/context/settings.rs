@@ -21,6 +21,12 @@ impl Context {
     /// The context is invalid, or the DNS lookup failed.
     pub async fn endpoints(&mut self) -> Result<Vec<String>> {
         self.resolve(true).await?;
+        let endpoints = self.look_up_endpoints().await?;
+        self.given.extend(endpoints.iter().cloned());
+        Ok(endpoints)
+    }
+
+    async fn look_up_endpoints(&self) -> Result<Vec<String>> {
         let global = &self.global;
         if global.discovery_srv.is_empty() {
             return Ok(global.endpoints());

@@ -12,7 +12,6 @@ use tokio::task::JoinSet;
 
 use crate::cluster::no_endpoints;
 use crate::cluster::probe::{Probe, Stage, probe};
-use crate::cluster::target::Login;
 use crate::cmd::help;
 use crate::context::Context;
 use crate::error::{Error, Result};
@@ -52,10 +51,9 @@ pub async fn run(_: Args, cx: &mut Context) -> Result<()> {
         return Err(no_endpoints());
     }
     let fault = cx.tls_files_error().await?;
-    let mut probes = probe_all(&endpoints, fault.is_some(), false, cx).await?;
+    let mut probes = probe_all(&endpoints, fault.is_some(), cx).await?;
     let others = other_members(&probes);
-    let needs_tls = probes.iter().any(|probe| probe.tls.is_some());
-    probes.extend(probe_all(&others, fault.is_some(), needs_tls, cx).await?);
+    probes.extend(probe_all(&others, fault.is_some(), cx).await?);
     let rows = rows(&probes, fault.as_ref());
     let failed = rows.iter().filter(|row| row.status == Status::Fail).count();
     if format == Format::Simple && output::is_a_persons_terminal() {
@@ -72,26 +70,21 @@ pub async fn run(_: Args, cx: &mut Context) -> Result<()> {
     }
 }
 
-/// Checks endpoints in parallel, so that unreachable ones do not delay the others. With `useless`, TLS files are
-/// invalid, and only steps without them are performed. With `guarded`, the endpoints were reported by members of a
-/// cluster that uses TLS, so no password is sent to them in plain text.
+/// Checks endpoints in parallel, so that unreachable ones do not delay the others. With `files_unusable`, TLS files are
+/// invalid, and only steps without them are performed.
 async fn probe_all(
     endpoints: &[String],
     files_unusable: bool,
-    needs_tls: bool,
     cx: &mut Context,
 ) -> Result<Vec<Probe>> {
     let mut tasks = JoinSet::new();
     for (position, endpoint) in endpoints.iter().enumerate() {
         let endpoint = vec![endpoint.clone()];
-        let (mut target, last) = if files_unusable {
+        let (target, last) = if files_unusable {
             (cx.target_without_files(endpoint)?, Stage::Tcp)
         } else {
             (cx.target_at(endpoint).await?, Stage::Http2)
         };
-        if needs_tls && target.tls.is_none() {
-            target.login = Login::None;
-        }
         tasks.spawn(async move { (position, Box::pin(probe(target, last)).await) });
     }
     let mut probes = tasks.join_all().await;

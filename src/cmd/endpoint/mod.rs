@@ -180,7 +180,10 @@ pub async fn endpoints(of_all_members: bool, cx: &mut Context) -> Result<Vec<Str
             format!("failed to fetch endpoints from etcd cluster member list: {words}")
         }),
     })?;
-    Ok(answer.message.members.into_iter().flat_map(|member| member.client_ur_ls).collect())
+    let members = answer.message.members.into_iter();
+    let urls: Vec<_> = members.flat_map(|member| member.client_ur_ls).collect();
+    cx.trust_advertised(&urls);
+    Ok(urls)
 }
 
 /// Sends requests to all endpoints in parallel, each over its own connection. Results arrive in any order, with the

@@ -42,7 +42,7 @@ One attempt to connect is bounded by --dial-timeout. Every request, and the firs
   etcdctl context set staging --endpoints https://10.0.0.4:2379 --cacert ca.crt
   etcdctl context use staging
 
-A flag on the command line takes precedence over its environment variable, then come the context, discovery, and the default. Credentials of the current context are only sent to its own endpoints.",
+A flag on the command line takes precedence over its environment variable, then come the context, discovery, and the default. Credentials of the current context are only sent to its own endpoints. Other members of its cluster see its client certificate, but get its password or token only with --cluster of `endpoint` and `defrag`, which warns: list all members in a context for `maintain`.",
         items: &[],
     },
     Topic {

@@ -1,5 +1,6 @@
 //! Passwords, tokens and private keys never appear in any output, even if a command fails or `--debug` is set.
 
+mod advertised;
 mod control_characters;
 mod outputs;
 mod sizeless;
