@@ -106,7 +106,7 @@ impl Destination {
                     match naming {
                         Naming::Replace => disk::rename(from, to)?,
                         Naming::DateEarlier => {
-                            chosen = dated::rotate(from, to)?.map(Dated::Earlier)
+                            chosen = dated::rotate(from, to)?.map(Dated::Earlier);
                         }
                         Naming::DateNew => chosen = Some(Dated::New(dated::rename(from, to)?)),
                     }

@@ -25,7 +25,7 @@ pub fn reply(reply: &Reply, display: &DisplayOptions, out: &mut dyn Write) -> Re
         }
         Reply::File(facts) => self::facts(facts, display, out)?,
         Reply::Items(items) => {
-            items.iter().try_for_each(|facts| self::facts(facts, display, out))?
+            items.iter().try_for_each(|facts| self::facts(facts, display, out))?;
         }
         Reply::Report(report) => {
             self::facts(&report.facts, display, out)?;

@@ -139,7 +139,7 @@ impl<'a> Listing<'a> {
                 Cell::Size(bytes) => write!(out, "{bytes}")?,
                 Cell::Text(text) => out.write_all(text.as_bytes())?,
                 Cell::Key(bytes) | Cell::Line(bytes) | Cell::Lines(bytes) => {
-                    escape::write(bytes, self.display, out)?
+                    escape::write(bytes, self.display, out)?;
                 }
             }
         }

@@ -27,7 +27,7 @@ pub fn reply(reply: &Reply, display: &DisplayOptions, out: &mut dyn Write) -> Re
             writeln!(out, "lease {} granted with TTL({ttl}s)", lease_id(*id))?;
         }
         Reply::LeaseTimeToLive { answer, keys } => {
-            time_to_live(&answer.message, *keys, display, out)?
+            time_to_live(&answer.message, *keys, display, out)?;
         }
         Reply::LeaseKeepAlive(answer) => {
             let LeaseKeepAliveResponse { id, ttl, .. } = &answer.message;

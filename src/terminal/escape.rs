@@ -57,7 +57,7 @@ impl Notation {
                 match self {
                     _ if !is_escaped(character) => text.push(character),
                     Self::Bytes => {
-                        text += &hex::escape(character.encode_utf8(&mut [0; 4]).as_bytes())
+                        text += &hex::escape(character.encode_utf8(&mut [0; 4]).as_bytes());
                     }
                     Self::Json => _ = write!(text, "\\u{:04x}", u32::from(character)),
                     Self::Message => text.extend(character.escape_default()),
