@@ -81,6 +81,8 @@ pub enum Rejection {
     Compacted { oldest: Option<i64> },
     /// The request exceeds the size limit of the server. Holds its size in bytes.
     TooLarge { size: usize },
+    /// The server is kine, which does not support the request.
+    Kine,
     /// The server does not implement the RPC. Holds the server's version.
     UnknownRpc { name: String, version: Option<String> },
 }
@@ -140,6 +142,9 @@ impl Rejection {
             Self::Compacted { oldest: None } => "use a later revision",
             Self::TooLarge { .. } => {
                 "send smaller requests, or increase the server's --max-request-bytes (default 1.5 MiB)"
+            }
+            Self::Kine => {
+                "change objects with kubectl, and back up with `etcdctl export` or the tools of the SQL database"
             }
             Self::UnknownRpc { .. } => "upgrade the server",
         };
@@ -209,6 +214,9 @@ impl fmt::Display for Rejection {
             Self::TooLarge { size } => {
                 write!(f, "the request has {size} bytes, more than the server accepts")
             }
+            Self::Kine => f.write_str(
+                "the server is kine, which supports only the requests that Kubernetes sends",
+            ),
             Self::UnknownRpc { name, version: Some(version) } => {
                 write!(f, "the server, etcd {version}, does not support the RPC {name}")
             }

@@ -16,6 +16,7 @@ pub(crate) mod peek;
 pub(crate) mod probe;
 pub(crate) mod range;
 pub mod resolver;
+pub(crate) mod server_kind;
 pub(crate) mod snapshot;
 pub mod srv;
 pub mod target;

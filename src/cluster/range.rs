@@ -82,7 +82,6 @@ impl Cluster {
     pub async fn range(&self, range: Range) -> Result<Pages<'_>> {
         let only_stream = range.stream;
         let request = RangeRequest::from(range);
-        let in_key_order = request.sort_order == 0 && request.sort_target == 0;
         let unfiltered = request.min_mod_revision == 0
             && request.max_mod_revision == 0
             && request.min_create_revision == 0
@@ -91,14 +90,28 @@ impl Cluster {
         let limited = self.channel.target.limits.receive < super::target::Limits::OFFICIAL.receive;
         let plan = if only_stream {
             Plan::OnlyStream
-        } else if large && in_key_order && unfiltered && !limited {
+        } else if large && is_in_key_order(&request) && unfiltered && !limited {
             Plan::First
         } else {
             Plan::Whole
         };
+        let pages = self.pages(request.clone(), plan).await?;
+        if plan == Plan::First
+            && request.range_end == [0]
+            && Box::pin(self.is_kine(pages.header().cluster_id)).await?
+        {
+            // kine cannot continue a range with an open end after the first page.
+            drop(pages);
+            return self.pages(request, Plan::Whole).await;
+        }
+        Ok(pages)
+    }
+
+    async fn pages(&self, request: RangeRequest, plan: Plan) -> Result<Pages<'_>> {
+        let ordered = is_in_key_order(&request);
         let timeout = self.timeout()?;
         // The official client does not retry `RangeStream`.
-        let method = if only_stream { Method::RANGE_STREAM } else { Method::RANGE };
+        let method = if plan == Plan::OnlyStream { Method::RANGE_STREAM } else { Method::RANGE };
         let mut pages = Pages {
             cluster: self,
             request,
@@ -111,7 +124,7 @@ impl Cluster {
             part: Amount::default(),
             before: Amount::default(),
             last_key: None,
-            ordered: in_key_order,
+            ordered,
             skip: 0,
         };
         pages.begin().await?;
@@ -320,6 +333,9 @@ impl Pages<'_> {
                 self.pin_revision();
                 self.plan = if more { Plan::Stream } else { Plan::Done };
             }
+            Plan::Page if !more && self.before.pairs + self.part.pairs < self.tail.count => {
+                return Err(Error::failure("the server sent fewer keys than it had counted"));
+            }
             Plan::Page => self.plan = if more { Plan::Page } else { Plan::Done },
             Plan::Stream if self.before.pairs + self.part.pairs < self.tail.count => {
                 self.continue_in_pages();
@@ -369,6 +385,10 @@ impl Pages<'_> {
         }
         Ok(())
     }
+}
+
+fn is_in_key_order(request: &RangeRequest) -> bool {
+    request.sort_order == 0 && request.sort_target == 0
 }
 
 fn amount(size: usize) -> i64 {

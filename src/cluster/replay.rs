@@ -22,6 +22,7 @@ use super::Cluster;
 use super::channel::Channel;
 use super::diagnosis::{DIAGNOSIS_TIMEOUT, status};
 use super::resume::revision;
+use super::server_kind::{AFTER_ALL_KEYS, ServerKind};
 use super::target::Target;
 use super::watch::{WatchUpdate, Watches};
 use crate::error::{Error, Result};
@@ -70,24 +71,22 @@ struct Server {
     trusts_progress: bool,
     /// Whether to wait for a progress notification before trying anything else.
     awaits_progress: bool,
-    /// Whether it is not a member. A proxy merges watches of the same range, and then skips events.
-    is_proxy: bool,
+    kind: ServerKind,
 }
 
 impl Server {
     async fn of(cluster: &Cluster) -> Self {
         // Either request may be denied.
-        let (status, members) = tokio::join!(cluster.status(), cluster.members(false));
-        let is_proxy =
-            members.is_ok_and(|list| list.message.members.iter().any(|member| member.id == 0));
+        let (status, kind) = tokio::join!(cluster.status(), cluster.server_kind());
+        let kind = kind.unwrap_or(ServerKind::Member);
         let version =
             status.map_or_else(|_| "version unknown".to_owned(), |one| one.message.version);
-        let trusts_progress = !is_proxy
+        let trusts_progress = kind == ServerKind::Member
             && Version::parse(&version).is_some_and(|known| {
                 let since = |minor, patch| Version { major: 3, minor, patch };
                 known >= since(5, 13) || (since(4, 31)..since(5, 0)).contains(&known)
             });
-        Self { version, trusts_progress, awaits_progress: trusts_progress, is_proxy }
+        Self { version, trusts_progress, awaits_progress: trusts_progress, kind }
     }
 }
 
@@ -152,13 +151,17 @@ impl Cluster {
 
 impl<'c> Replay<'c> {
     /// Starts to replay the events of `watch` from its revision up to `last`. The cluster is at revision `newest`.
-    pub async fn begin(cluster: &'c Cluster, watch: Watch, last: i64, newest: i64) -> Self {
+    pub async fn begin(cluster: &'c Cluster, mut watch: Watch, last: i64, newest: i64) -> Self {
+        let server = Server::of(cluster).await;
+        if server.kind == ServerKind::Kine && watch.end == RangeEnd::Open {
+            watch.end = RangeEnd::Below(AFTER_ALL_KEYS.to_vec());
+        }
         Self {
             cluster,
             watch,
             last,
             newest,
-            server: Server::of(cluster).await,
+            server,
             attempt: Attempt::new(cluster),
             events: VecDeque::new(),
             received: 0,
@@ -198,7 +201,7 @@ impl<'c> Replay<'c> {
 
     async fn connect(&mut self) -> Result<()> {
         if !std::mem::replace(&mut self.attempt.is_started, true) {
-            if self.server.is_proxy {
+            if self.server.kind == ServerKind::Proxy {
                 // It must drop the previous watch first, or it attaches this one to it, even if that has ended.
                 sleep(PASS_INTERVAL).await;
             }
@@ -252,7 +255,8 @@ impl<'c> Replay<'c> {
             self.received >= self.last || is_current && !is_full && !self.server.awaits_progress;
         if self.server.trusts_progress {
             self.attempt.watches.progress();
-        } else if self.server.is_proxy && is_full {
+        } else if self.server.kind == ServerKind::Proxy && is_full {
+            // It would now merge this watch with others of the same range, and skip the remaining events.
             self.restart_at(self.received);
         }
         Ok(())

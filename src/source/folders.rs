@@ -30,6 +30,8 @@ impl Pinned<'_> {
         if let Source::Cluster(cluster) = &self.source
             && selection.is_prefix()
             && !shape.separator.is_empty()
+            // Skipping folders takes ranges with an open end.
+            && !cluster.is_kine(self.cluster_id).await?
         {
             let at = At { revision: self.revision, serializable: self.serializable };
             return Live { cluster, at, counted }.folder(&selection.key, shape, true).await;

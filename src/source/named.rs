@@ -76,7 +76,10 @@ impl<'c> NamedSource<'c> {
     /// # Errors
     /// The source could not be read.
     pub async fn get_all(&self, keys: &[Bytes]) -> Result<Vec<Option<Pair>>> {
-        if let Source::Cluster(cluster) = &self.pinned.source {
+        if let Source::Cluster(cluster) = &self.pinned.source
+            // kine rejects transactions of reads.
+            && !cluster.is_kine(self.pinned.cluster_id).await.map_err(self.failed())?
+        {
             return cluster.read_keys(keys, self.pinned.revision).await.map_err(self.failed());
         }
         let mut pairs = Vec::new();

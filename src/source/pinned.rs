@@ -20,8 +20,15 @@ impl Pinned<'_> {
     ///
     /// # Errors
     /// The errors of [`Source::range`].
-    pub async fn range(&self, range: Range) -> Result<RangeResults<'_>> {
+    pub async fn range(&self, mut range: Range) -> Result<RangeResults<'_>> {
         let (revision, serializable) = (self.revision, self.serializable);
+        if let Source::Cluster(cluster) = &self.source
+            && range.end.clone().bounds(range.key.clone()).1 == [0]
+            && cluster.is_kine(self.cluster_id).await?
+        {
+            range.key = range.key.max(vec![0]);
+            range.end = Box::pin(cluster.end_of_kine(revision)).await?;
+        }
         self.source.range(Range { revision, serializable, ..range }).await
     }
 
@@ -49,6 +56,8 @@ impl Pinned<'_> {
     /// The request fails, or the file is corrupt.
     pub async fn lease_ttl(&self, id: i64) -> Result<Option<i64>> {
         match &self.source {
+            // kine stores no leases: the ID is the TTL.
+            Source::Cluster(cluster) if cluster.is_kine(self.cluster_id).await? => Ok(Some(id)),
             Source::Cluster(cluster) => {
                 let lease = cluster.lease_time_to_live(id, false).await?.message;
                 Ok(Some(lease.granted_ttl).filter(|_| lease.ttl > 0))

@@ -70,6 +70,7 @@ cause_tests! {
     NoSpace => exceeded_quota_is_reported;
     Compacted => compacted_revision_is_reported;
     TooLarge => oversized_request_is_reported;
+    Kine => request_that_kine_does_not_support_is_reported;
     UnknownRpc => unsupported_rpc_is_reported;
 }
 
@@ -997,6 +998,10 @@ fn oversized_request_is_reported() {
             && stderr.contains("hint: increase --max-request-bytes"),
         "{outcome}"
     );
+}
+
+fn request_that_kine_does_not_support_is_reported() {
+    crate::connection::kine::unsupported_requests_are_explained();
 }
 
 fn unsupported_rpc_is_reported() {

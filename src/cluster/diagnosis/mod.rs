@@ -19,14 +19,15 @@ use super::grpc::{self, Code, Origin, Status};
 use super::metrics;
 use super::retry;
 use super::rpc::Method;
+use super::server_kind::ServerKind;
 use super::target::{Login, Target, Timeouts};
 use super::tls::TlsCause;
 use super::{Cluster, DEADLINE_EXCEEDED, connection_error};
 use crate::error::Error;
 use crate::go::redact;
 use crate::proto::{
-    RangeRequest, StatusRequest, StatusResponse, WatchCreateRequest, WatchRequest,
-    WatchRequestKind, WatchResponse,
+    MemberListRequest, MemberListResponse, RangeRequest, StatusRequest, StatusResponse,
+    WatchCreateRequest, WatchRequest, WatchRequestKind, WatchResponse,
 };
 
 /// Maximum time by which the diagnosis may delay an error message.
@@ -133,7 +134,8 @@ impl Cluster {
             }
             Some("request is too large") => Rejection::TooLarge { size: size() },
             None if status.origin != Origin::Grpc => return None,
-            None if status.code == Code::UNIMPLEMENTED => Rejection::UnknownRpc {
+            _ if is_unsupported(status) && self.lists_only_kine().await => Rejection::Kine,
+            None if is_unknown_rpc(status) => Rejection::UnknownRpc {
                 name: request.map_or("this", |request| request.path).replace("/etcdserverpb.", ""),
                 version: self.current_status().await.map(|status| status.version),
             },
@@ -144,6 +146,13 @@ impl Cluster {
             }
             _ => return None,
         })
+    }
+
+    async fn lists_only_kine(&self) -> bool {
+        let request = short_request(Method::MEMBER_LIST.path, &MemberListRequest::default());
+        let list = Box::pin(response::<MemberListResponse>(&self.channel, &request));
+        let list = timeout(DIAGNOSIS_TIMEOUT, list).await.ok().flatten();
+        list.is_some_and(|list| ServerKind::of(&list.members) == ServerKind::Kine)
     }
 
     /// Returns the denied permission, and the key ranges that the user has permissions for.
@@ -208,6 +217,18 @@ impl Cluster {
         };
         timeout(DIAGNOSIS_TIMEOUT, listen).await.ok().flatten()
     }
+}
+
+/// Returns whether the server does not know an RPC. With a message of its own, it does, and upgrading may not help.
+fn is_unknown_rpc(Status { code, message, .. }: &Status) -> bool {
+    *code == Code::UNIMPLEMENTED && (message.is_empty() || message.starts_with("unknown "))
+}
+
+/// Returns whether a status reports a missing feature. kine uses three codes for that.
+fn is_unsupported(status: &Status) -> bool {
+    status.code == Code::UNIMPLEMENTED
+        || status.message.ends_with(" is not supported")
+        || status.message.starts_with("etcdserver: unsupported ")
 }
 
 /// Maximum size of a response in bytes.

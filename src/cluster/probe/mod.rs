@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::server_kind::ServerKind;
 use super::target::{Limits, Login, Target};
 use super::tls::Tls;
 use super::{Cluster, metrics};
@@ -132,6 +133,11 @@ async fn answers(target: &Target) -> Answers {
 }
 
 impl Answers {
+    /// Returns the kind of the server. Without a member list, it is assumed to be a member.
+    pub fn kind(&self) -> ServerKind {
+        ServerKind::of(self.members.as_deref().unwrap_or_default())
+    }
+
     /// Returns the result if no request could be sent.
     fn none(err: Error) -> Self {
         let again = || Error::new(err.exit, err.message());
@@ -150,7 +156,11 @@ impl Answers {
 /// Logs in, and sends a serializable read, which a server only denies if authentication is enabled.
 async fn identity(cluster: &Cluster, login: &Login) -> Result<Identity> {
     cluster.login().await?;
-    let denied = cluster.read_health(true).await?.is_none();
+    let denied = match cluster.read_health(true).await {
+        // kine has neither serializable reads nor users.
+        Err(err) if err.message().ends_with("is not implemented by kine") => false,
+        read => read?.is_none(),
+    };
     Ok(match login {
         Login::None if denied => Identity::Certificate,
         Login::None => Identity::Anonymous,

@@ -4,15 +4,18 @@ use std::time::Duration;
 
 use crate::cluster::cause::{Cause, Rejection};
 use crate::cluster::probe::{Answers, Probe};
+use crate::cluster::server_kind::ServerKind;
 use crate::error::Error;
 use crate::operate;
 use crate::proto::{Member, StatusResponse};
 use crate::version::Version;
 
-use super::row::{Row, is_denied, milliseconds};
+use super::row::{KINE, Row, is_denied, milliseconds};
 
 /// The target of these steps.
 const TARGET: &str = "cluster";
+
+const STEPS: [&str; 4] = ["members", "quorum", "alarms", "versions"];
 
 /// An active alarm.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,7 +53,8 @@ impl<'a> Cluster<'a> {
         let id = all().map(cluster_id).next().unwrap_or(0);
         let statuses: Vec<_> = all().filter(|status| cluster_id(status) == id).collect();
         let mut of_this = answers(probes).filter(|(_, answers)| {
-            answers.status.as_ref().map_or(id == 0, |one| cluster_id(one) == id)
+            answers.kind() == ServerKind::Member
+                && answers.status.as_ref().map_or(id == 0, |one| cluster_id(one) == id)
         });
         let members = of_this.find_map(|(_, answers)| answers.members.as_ref().ok());
         let mut alarms = Vec::new();
@@ -84,7 +88,10 @@ impl<'a> Cluster<'a> {
     pub fn rows(&self) -> Vec<Row> {
         if answers(self.probes).next().is_none() {
             let skip = |step| Row::skip(step, TARGET, "not checked, because no endpoint responds");
-            return ["members", "quorum", "alarms", "versions"].map(skip).to_vec();
+            return STEPS.map(skip).to_vec();
+        }
+        if answers(self.probes).all(|(_, answers)| answers.kind() == ServerKind::Kine) {
+            return STEPS.map(|step| Row::skip(step, TARGET, KINE)).to_vec();
         }
         let mut rows = self.membership();
         rows.push(self.quorum());
@@ -112,7 +119,10 @@ impl<'a> Cluster<'a> {
             let err = answers(self.probes).find_map(|(probe, answers)| {
                 answers.members.as_ref().err().map(|err| unanswered_step(STEP, probe, err))
             });
-            rows.extend(err);
+            rows.push(err.unwrap_or_else(|| {
+                Row::skip(STEP, TARGET, "the endpoint is a proxy, which lists only itself")
+                    .remedy("pass the client URL of a member with --endpoints")
+            }));
             return rows;
         }
         for member in self.members() {

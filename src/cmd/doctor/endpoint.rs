@@ -2,13 +2,14 @@
 
 use crate::cluster::cause::{Cause, Rejection};
 use crate::cluster::probe::{Answers, ClockOffset, Identity, Probe, Resolved, Stage};
+use crate::cluster::server_kind::ServerKind;
 use crate::go::size::bytes;
 use crate::operate::{FRAGMENTED_BYTES, FULL_PERCENT, LAG_ENTRIES, SLOW_READ};
 use crate::proto::StatusResponse;
 
 use super::certificate;
 use super::cluster::Cluster;
-use super::row::{NO_TLS, Row, milliseconds};
+use super::row::{KINE, NO_TLS, Row, milliseconds};
 
 /// A greater difference of clocks is a warning, as in a member's log (etcd 3.7.1, `rafthttp/probing_status.go`,
 /// "clock drift" above 1 s).
@@ -37,6 +38,10 @@ pub fn rows(probe: &Probe, cluster: &Cluster<'_>, now: i64) -> Vec<Row> {
         (Some(answers), _) => {
             rows.push(authentication(answers, target));
             rows.push(health(answers, target));
+            if answers.kind() == ServerKind::Kine {
+                rows.extend(["clock", "space", "lag"].map(|step| Row::skip(step, target, KINE)));
+                return rows;
+            }
             rows.push(clock(answers, target));
             rows.push(space(answers, target, cluster));
             rows.push(lag(answers, target, cluster));

@@ -8,6 +8,9 @@ use crate::reply::Fact;
 /// The detail of steps that only concern TLS.
 pub const NO_TLS: &str = "the endpoint does not use TLS";
 
+/// The detail of steps that only concern etcd itself.
+pub const KINE: &str = "the server is kine, which leaves this to its SQL database";
+
 /// The status of a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {

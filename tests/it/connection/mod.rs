@@ -15,6 +15,7 @@ use crate::support::{Outcome, Run, run, words};
 mod empty_root;
 mod endpoints;
 mod failover;
+pub mod kine;
 mod limits;
 pub mod network;
 mod replay;

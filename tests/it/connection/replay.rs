@@ -109,3 +109,16 @@ fn an_empty_history_that_cannot_be_confirmed_is_a_warning_for_history_and_an_err
     assert!(history.said().contains("may be missing"), "{history}");
     assert!(undo.said().contains("Error: could not read the whole history"), "{undo}");
 }
+
+#[test]
+fn doctor_does_not_take_a_grpc_proxy_for_a_member() {
+    let etcd = Etcd::start();
+    let proxy = grpc_proxy(&etcd);
+    let alone = run_at(&proxy.address, "doctor").assert_succeeds().text();
+    assert!(alone.contains("the endpoint is a proxy"), "{alone}");
+    assert!(!alone.contains("member remove") && !alone.contains("voting"), "{alone}");
+    let both = run_at(&format!("{},{}", proxy.address, etcd.address()), "doctor");
+    assert!(both.status == 0 && both.text().contains("1 member: "), "{both}");
+    let streamed = run_at(&proxy.address, "get '' --prefix --stream");
+    assert!(etcd.minor() != "3.7" || !streamed.said().contains("upgrade"), "{streamed}");
+}

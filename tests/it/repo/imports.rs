@@ -54,7 +54,7 @@ const LAYERS: [(&str, &[&[&str]]); 9] = [
             &["level"],
             &["snapshot", "diagnosis", "kms", "login", "peek", "range", "stream"],
             &["channel", "metrics"],
-            &["dial", "rpc"],
+            &["dial", "rpc", "server_kind"],
             &["contact", "response", "retry", "scheme"],
             &["target"],
             &["conn", "proxy"],
