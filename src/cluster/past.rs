@@ -2,7 +2,7 @@
 //!
 //! The versions of a single key are read one by one, each at the revision before the next, back to the creation of the
 //! key. Deletions and versions before them can only be read by replaying the history with a watch. That is also how the
-//! versions of several keys are read.
+//! versions of several keys are read, except for those that a compaction has retained.
 
 use std::cell::OnceCell;
 use std::collections::VecDeque;
@@ -17,6 +17,7 @@ use crate::error::{Error, Result};
 use crate::proto::{Event, RangeRequest, is_deletion};
 use crate::reply::{Edge, Header, Pair, Version};
 use crate::request::{History, Range, RangeEnd, Watch};
+use crate::survey::retained::Retained;
 
 /// Default limit for the number of revisions to replay. The server reads all of them while writes wait, which takes 0.8
 /// µs each (etcd 3.7.1: 150 ms for this number).
@@ -34,6 +35,8 @@ pub struct Past<'c> {
     /// The header of the first response.
     pub header: Header,
     steps: Steps<'c>,
+    /// The first revision of a replay that follows the known versions.
+    replay_from: Option<i64>,
     /// The last read: the key, the revision, and the pair at that revision.
     read: Option<(Bytes, i64, Option<Pair>)>,
     returned: usize,
@@ -84,6 +87,7 @@ impl Cluster {
             request,
             header: Header::default(),
             steps: Steps::Done,
+            replay_from: None,
             read: None,
             returned: 0,
             edge: Edge::default(),
@@ -144,7 +148,12 @@ impl<'c> Past<'c> {
                     }
                 }
                 Steps::Known(mut marks) => {
-                    let Some(mark) = marks.pop() else { break None };
+                    let Some(mark) = marks.pop() else {
+                        let Some(first) = self.replay_from.take() else { break None };
+                        self.steps =
+                            Steps::Replay(Box::new(self.replay(first, self.request.last).await?));
+                        continue;
+                    };
                     self.steps = Steps::Known(marks);
                     if let Some(version) = self.version(mark).await? {
                         break Some(version);
@@ -188,12 +197,41 @@ impl<'c> Past<'c> {
     /// Replays the history of several keys.
     async fn range(&mut self) -> Result<Steps<'c>> {
         let Some(first) = self.first(self.request.last).await? else { return Ok(Steps::Done) };
+        let mut changes = VecDeque::new();
         if self.request.ascending {
-            return Ok(Steps::Replay(Box::new(self.replay(first, self.request.last).await?)));
+            self.replay_from = Some(first);
+        } else {
+            self.collect(first, self.request.last, self.request.limit, &mut changes).await?;
         }
-        let mut marks = VecDeque::new();
-        self.collect(first, self.request.last, self.request.limit, &mut marks).await?;
-        Ok(Steps::Known(marks.into()))
+        let mut marks = match self.retained(changes.len()).await {
+            Err(err) if err.message().ends_with("revision has been compacted") => Vec::new(),
+            marks => marks?,
+        };
+        marks.extend(changes);
+        Ok(Steps::Known(marks))
+    }
+
+    /// Finds the versions from before the oldest revision, in reverse order, unless newer ones are left out.
+    async fn retained(&mut self, preceding: usize) -> Result<Vec<Mark>> {
+        let History { key, end, first, ascending, .. } = self.request.clone();
+        let revision = match self.edge {
+            Edge { oldest: Some(oldest), earlier: 0, unread: 0 } if first < oldest => oldest,
+            _ => return Ok(Vec::new()),
+        };
+        let mut retained = Retained::new(&self.request, revision, preceding);
+        let range = Range { key, end, revision, keys_only: true, ..Range::default() };
+        let (mut pages, mut pairs) = (self.cluster.range(range).await?, Vec::new());
+        while pages.next(&mut pairs).await? {
+            for pair in &pairs {
+                retained.add(pair.mod_revision, &pair.key, ());
+            }
+        }
+        let (versions, left_out) = retained.finish();
+        self.edge.earlier = if ascending { 0 } else { left_out };
+        let versions = versions.into_iter().rev();
+        Ok(versions
+            .map(|one| Mark { key: one.key.into(), revision: one.revision, deleted: false })
+            .collect())
     }
 
     /// Determines the revision for all requests.
@@ -231,7 +269,7 @@ impl<'c> Past<'c> {
         {
             return Ok(pair.clone().map_or(Held::Nothing, Held::Pair));
         }
-        if revision < 1 {
+        if revision < self.edge.oldest.unwrap_or(1) {
             return Ok(Held::Compacted);
         }
         let mut range = Range {

@@ -114,10 +114,10 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
     if found == 0 {
         let edge = past.edge().await;
         let words = format!("no version of {:?} is kept", name_of(&args.key.0));
-        return Err(Error::failure(words).hint(nothing_found(edge)));
+        return Err(Error::failure(words).hint(nothing_found(edge, single, args.rev.is_some())));
     }
     if out.is_persons() {
-        let notes = notes(past.edge().await, single);
+        let notes = notes(past.edge().await);
         drop(past);
         drop(source);
         cx.note(&notes);
@@ -381,12 +381,16 @@ fn manager_of(change: &Change) -> String {
 }
 
 /// Returns the hint for a key without any version.
-fn nothing_found(edge: Edge) -> String {
+fn nothing_found(edge: Edge, single: bool, has_revisions: bool) -> String {
     let backup = "a snapshot file may have older versions: pass it with --snapshot";
     match edge.oldest {
         _ if edge.unread > 0 => not_replayed(edge.unread),
+        _ if has_revisions => {
+            "only the revisions of --rev were read: leave it out to read all".to_owned()
+        }
         Some(oldest) => format!("revisions before {oldest} are compacted; {backup}"),
-        None => "check the spelling, or pass --prefix".to_owned(),
+        None if single => "check the spelling, or pass --prefix".to_owned(),
+        None => "check the spelling: `etcdctl ls` lists the prefixes".to_owned(),
     }
 }
 
@@ -395,11 +399,12 @@ fn not_replayed(revisions: i64) -> String {
 }
 
 /// Returns notes about versions that are not available or not shown.
-fn notes(edge: Edge, single: bool) -> Vec<String> {
+fn notes(edge: Edge) -> Vec<String> {
     let mut notes = left_out(edge);
     if let Some(oldest) = edge.oldest {
-        let left = if single { ", except for the last version before it" } else { "" };
-        notes.push(format!("revisions before {oldest} are compacted{left}"));
+        notes.push(format!(
+            "revisions before {oldest} are compacted, except for the last version of each key"
+        ));
     }
     notes
 }
@@ -408,7 +413,9 @@ fn notes(edge: Edge, single: bool) -> Vec<String> {
 fn left_out(edge: Edge) -> Vec<String> {
     let mut notes = Vec::new();
     if edge.earlier > 0 {
-        let earlier = edge.earlier;
+        // Those from before a compaction are not read only to count them.
+        let or_more = if edge.oldest.is_some() { " or more" } else { "" };
+        let earlier = format!("{}{or_more}", edge.earlier);
         notes.push(format!("{earlier} earlier versions are not shown: raise --limit to see them"));
     }
     if edge.unread > 0 {

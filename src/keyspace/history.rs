@@ -1,20 +1,21 @@
 //! Earlier versions of keys in a database file. The results match those of a server with this database.
 //!
-//! The first pass only records the locations of the versions. Values are read on demand.
+//! Only the locations of the versions within the limit are kept in memory. Values are read on demand.
 
 use std::collections::{HashMap, VecDeque};
 use std::hash::{BuildHasher, BuildHasherDefault, RandomState};
 
 use super::error::KeySpaceError;
-use super::key_index::PackedLocation;
+use super::key_index::{Location, PackedLocation};
 use super::metadata;
-use super::records::{each, key_value, revision};
+use super::records::{RecordState, classify, key_value, revision, span};
 use crate::bolt::database::Db;
 use crate::bolt::walk::Bucket;
 use crate::error::{Error, Result};
 use crate::key_hash::IdentityHasher;
 use crate::reply::{Edge, Header, Pair, Version};
-use crate::request::{History, RangeEnd, contains};
+use crate::request::{History, contains};
+use crate::survey::retained::Retained;
 
 /// The versions of a key or a key range.
 pub struct Past<'d> {
@@ -37,71 +38,46 @@ struct Found {
     before: PackedLocation,
 }
 
-/// Finds the versions that a server would return: those since the oldest revision, and for a single key also the one
+/// Finds the versions that a server would return: those since the oldest revision, and for each key also the one
 /// that was current at that revision.
 ///
 /// # Errors
 /// The revision is not available (with the server's message), or the database is corrupt.
 pub fn past<'d>(db: &'d Db, request: &History) -> Result<Past<'d>, KeySpaceError> {
     let head = metadata::read_metadata(&mut db.walk())?;
-    let oldest = head.revisions(0).compacted;
-    let single = request.end == RangeEnd::Key;
-    let (from, to) = request.end.clone().bounds(request.key.clone());
-    let seed = RandomState::new();
-    // The newest record of each key so far, by the hash of the key.
-    let mut newest: HashMap<u64, PackedLocation, BuildHasherDefault<IdentityHasher>> =
-        HashMap::default();
-    // The revision of the newest record of all, which is that of a single key.
-    let mut newest_main = 0;
-    let (mut rows, mut earlier, mut current) = (VecDeque::new(), 0, 0);
-    let keep = if request.ascending { 0 } else { request.limit };
-    let mut add = |found: Found| {
-        rows.push_back(found);
-        if keep > 0 && rows.len() > keep {
-            rows.pop_front();
-            earlier += 1;
-        }
-    };
-    // The version of a single key from before the oldest revision, if it was still current then.
-    let still_current = |row: PackedLocation, main: i64| {
-        let is_current = single && row != PackedLocation::NONE && main < oldest;
-        (is_current && main >= request.first).then_some(Found { row, before: PackedLocation::NONE })
-    };
-    each(db, &head, &mut |revision, deleted, row| {
-        let main = revision.main;
-        current = main;
-        if request.last > 0 && main > request.last {
-            return Ok(());
-        }
-        let key = key_value(row)?.key;
-        if !contains(&from, &to, key) {
-            return Ok(());
-        }
-        let too_large = || Error::failure("a page number is too large");
-        let row = PackedLocation::new((row.page, row.index)).ok_or_else(too_large)?;
-        let now = if deleted { PackedLocation::NONE } else { row };
-        let before = newest.insert(seed.hash_one(key), now).unwrap_or(PackedLocation::NONE);
-        let before_main = std::mem::replace(&mut newest_main, main);
-        if main < oldest {
-            return Ok(());
-        }
-        // At the oldest revision, the previous version is not readable.
-        let before = if main > oldest { before } else { PackedLocation::NONE };
-        still_current(before, before_main).map(&mut add);
-        if main >= request.first {
-            add(Found { row, before });
-        }
-        Ok(())
-    })?;
-    newest.values().filter_map(|&row| still_current(row, newest_main)).for_each(&mut add);
-    let span = head.revisions(current);
+    let span = span(db, &head)?;
     // A range may begin before the oldest revision, but not in the future.
     let first = if request.first > span.current { request.first } else { 0 };
     for revision in [request.last, first] {
         span.resolve(revision)
             .map_err(|err| err.map_message(|words| format!("etcdserver: {words}")))?;
     }
-    if !request.ascending {
+    let (from, to) = request.end.clone().bounds(request.key.clone());
+    let (selected, oldest) = (|key: &[u8]| contains(&from, &to, key), span.compacted);
+    let (mut rows, mut earlier) = match &head.keys {
+        Some(keys) => changes(db, keys, request, oldest, &selected)?,
+        None => Default::default(),
+    };
+    if request.first < oldest && earlier == 0 {
+        let mut retained =
+            Retained::new(request, oldest, if request.ascending { 0 } else { rows.len() });
+        classify(db, &head, oldest, &selected, &mut |row| {
+            if row.state == RecordState::Live {
+                retained.add(row.revision.main, row.key_value.key, packed(row.location)?);
+            }
+            Ok(())
+        })?;
+        let (mut versions, left_out) = retained.finish();
+        if request.ascending {
+            versions.reverse();
+        } else {
+            earlier = left_out;
+        }
+        rows.extend(
+            versions.iter().map(|one| Found { row: one.location, before: PackedLocation::NONE }),
+        );
+    }
+    if request.ascending {
         rows.make_contiguous().reverse();
     }
     if request.limit > 0 {
@@ -111,6 +87,67 @@ pub fn past<'d>(db: &'d Db, request: &History) -> Result<Past<'d>, KeySpaceError
     let edge = Edge { oldest: (oldest > 0).then_some(oldest), earlier, unread: 0 };
     let (keys, values) = (head.keys, !request.keys_only);
     Ok(Past { db, header, members: head.members, edge, keys, rows, values })
+}
+
+/// Finds the versions since the oldest revision that are within the limit, newest first. Also returns the number of
+/// earlier ones.
+fn changes(
+    db: &Db,
+    keys: &Bucket,
+    request: &History,
+    oldest: i64,
+    selected: &dyn Fn(&[u8]) -> bool,
+) -> Result<(VecDeque<Found>, usize), KeySpaceError> {
+    let limit = if request.limit == 0 { usize::MAX } else { request.limit };
+    let (first, seed) = (request.first.max(oldest), RandomState::new());
+    // The numbers of the versions whose previous version has yet to be found, by the hash of the key.
+    let mut waiting: HashMap<u64, usize, BuildHasherDefault<IdentityHasher>> = HashMap::default();
+    // In ascending order, newer versions are dropped for older ones.
+    let (mut rows, mut dropped, mut earlier) = (VecDeque::<Found>::new(), 0, 0);
+    let read = db.walk().elements_reversed(keys, &mut |row| {
+        let (revision, deleted) = revision(row)?;
+        if revision.main < first && waiting.is_empty() {
+            return Err(KeySpaceError::Stop);
+        }
+        let stored = key_value(row)?;
+        if (request.last > 0 && revision.main > request.last) || !selected(stored.key) {
+            return Ok(());
+        }
+        let (row, hash) = (packed((row.page, row.index))?, seed.hash_one(stored.key));
+        let next =
+            waiting.remove(&hash).and_then(|number| rows.get_mut(number.checked_sub(dropped)?));
+        if let Some(next) = next.filter(|_| !deleted) {
+            next.before = row;
+        }
+        if revision.main < first {
+            return Ok(());
+        }
+        if rows.len() == limit {
+            if !request.ascending {
+                earlier += 1;
+                return Ok(());
+            }
+            rows.pop_front();
+            dropped += 1;
+            if waiting.len() / 2 > limit {
+                waiting.retain(|_, number| *number >= dropped);
+            }
+        }
+        // At the oldest revision, the previous version is not readable.
+        if revision.main > oldest && stored.version != 1 {
+            waiting.insert(hash, dropped + rows.len());
+        }
+        rows.push_back(Found { row, before: PackedLocation::NONE });
+        Ok(())
+    });
+    match read {
+        Ok(()) | Err(KeySpaceError::Stop) => Ok((rows, earlier)),
+        Err(fault) => Err(fault),
+    }
+}
+
+fn packed(location: Location) -> Result<PackedLocation> {
+    PackedLocation::new(location).ok_or_else(|| Error::failure("a page number is too large"))
 }
 
 impl Past<'_> {

@@ -12,7 +12,7 @@ pub type Location = (u64, u32);
 
 /// A location in eight bytes: 48 bits for the page ID, which suffice for any disk with pages of at least 512 bytes, and
 /// 16 bits for the index.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct PackedLocation(u64);
 
 const INDEX_BITS: u32 = 16;

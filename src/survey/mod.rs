@@ -8,6 +8,7 @@ pub mod levels;
 pub mod objects;
 pub mod patch;
 pub mod plan;
+pub mod retained;
 pub mod search;
 pub mod selection;
 pub mod space;

@@ -127,11 +127,11 @@ fn servers_and_snapshots_return_every_written_version() {
                 expected.reverse();
                 assert_eq!(versions(&reversed, oldest), expected, "{context}, reversed");
             }
-            // With several keys, all changes since the oldest revision are printed.
+            // With several keys, the versions of each are printed.
             let args = ["history", "k", "--prefix", "-w", "jsonl", "--limit", "0"];
-            let mut expected: Vec<_> =
-                log.0.iter().filter(|(revision, ..)| *revision >= oldest).cloned().collect();
-            expected.retain(|(revision, _, value)| *revision != oldest || value.is_some());
+            let mut expected =
+                ["k0", "k1", "k2", "k3"].map(|key| log.remaining(key, oldest)).concat();
+            expected.sort();
             let forwards = ours(etcd, &[&args[..], &["--reverse"]].concat());
             assert_eq!(versions(&forwards, oldest), expected, "{forwards}");
             expected.reverse();
@@ -373,4 +373,56 @@ fn a_compaction_meanwhile_only_removes_the_oldest_versions() {
         at += 1;
     }
     assert!(partial > 0, "no history was compacted meanwhile");
+}
+
+#[test]
+fn a_prefix_has_the_versions_from_before_a_compaction_at_every_limit() {
+    let (etcd, folder) = (Etcd::start(), TempDir::new().unwrap());
+    let file = folder.path().join("s.db").display().to_string();
+    for (value, key) in (b'a'..).zip(["c/d", "c/a", "c/c", "c/b", "x", "c/b", "c/c", "c/d", "c/b"])
+    {
+        etcd.put(key.as_bytes(), &[value]);
+    }
+    ours(&etcd, &words("compaction 6 --physical")).assert_succeeds();
+    ours(&etcd, &["snapshot", "save", &file]).assert_succeeds();
+    for (flags, expected) in [
+        ("c/a", &[3][..]),
+        ("c/", &[10, 9, 8, 7, 5, 4, 3, 2]),
+        ("c/ --limit 2", &[10, 9]),
+        ("c/ --limit 5", &[10, 9, 8, 7, 5]),
+        ("c/ --rev 4..7", &[7, 5, 4]),
+        ("c/ --reverse --limit 1", &[2]),
+        ("c/ --reverse --limit 5", &[2, 3, 4, 5, 7]),
+        ("c/ --reverse --limit 1 --rev 6..", &[7]),
+    ] {
+        let line = format!("history --prefix --patch -w jsonl {flags}");
+        let live = ours(&etcd, &words(&line));
+        let revisions: Vec<_> = versions(&live, 0).iter().map(|(revision, ..)| *revision).collect();
+        assert_eq!(revisions, expected, "{live}");
+        ours(&etcd, &words(&format!("{line} --snapshot {file}"))).assert_prints(&live.text());
+    }
+}
+
+#[test]
+fn the_hints_about_a_key_without_versions_help() {
+    servers::newest(|etcd| {
+        etcd.put(b"/some/key", b"1");
+        etcd.put(b"other", b"1");
+        for (line, hint, followed) in [
+            ("history /some", "check the spelling, or pass --prefix", "history /some --prefix"),
+            ("history /none --prefix", "check the spelling: `etcdctl ls` lists the prefixes", "ls"),
+            (
+                "history /some --prefix --rev 3..",
+                "leave it out to read all",
+                "history /some --prefix",
+            ),
+        ] {
+            let outcome = ours(etcd, &words(line));
+            assert!(
+                outcome.status == 1 && outcome.said().contains(&format!("{hint}\n")),
+                "{outcome}"
+            );
+            assert!(ours(etcd, &words(followed)).text().contains("/some/"), "{followed}");
+        }
+    });
 }

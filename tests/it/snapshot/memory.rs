@@ -152,7 +152,7 @@ fn a_difference_among_billions_of_revisions_is_located_in_bounded_memory() {
 }
 
 #[test]
-fn many_names_are_printed_by_tree_in_little_memory_and_du_reports_leaving_them_out() {
+fn with_many_names_tree_and_history_need_little_memory_and_du_reports_its_depth() {
     const COUNT: usize = 70_000;
     let folder = tempfile::tempdir().unwrap();
     let puts = (2..).take(COUNT).map(|number| (number, format!("a/{number}/k"), ""));
@@ -160,6 +160,13 @@ fn many_names_are_printed_by_tree_in_little_memory_and_du_reports_leaving_them_o
     let (tree, peak) = run(folder.path(), "tree --depth 9 --limit 0 --snapshot db");
     assert_eq!(tree.lines().count(), 1 + 2 * COUNT);
     assert!(peak < MEMORY_LIMIT / 2, "tree: {peak} KiB");
+    let (_, one) = run(folder.path(), "history a/2/k --snapshot db");
+    for flags in ["", "--reverse --limit 100"] {
+        let (history, all) =
+            run(folder.path(), &format!("history a/ --prefix --snapshot db {flags}"));
+        assert_eq!(history.lines().count(), 100);
+        assert!(all < one + COUNT * 24 / 1024, "history: {all} KiB, and {one} KiB for one key");
+    }
     let du = super::run_offline(folder.path(), "du --depth 2 --snapshot db");
     assert!(du.status == 0 && du.said().contains("so this is --depth 1"), "{du}");
 }
