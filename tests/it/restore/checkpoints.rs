@@ -219,3 +219,16 @@ fn checkpoints_of_every_version_are_resumed() {
         assert_eq!(destination.contents(), source.contents());
     }
 }
+
+#[test]
+fn a_running_mirror_notices_a_restored_destination_by_its_raft_term() {
+    let (source, mut destination, folder) = (Etcd::start(), Etcd::start(), Folder::new());
+    folder.run(&destination, &["snapshot save s.db"]);
+    destination.restart();
+    source.put(b"a/1", b"1");
+    let mut mirror = folder.start(&source, &mirror_to(&destination));
+    folder.wait_for(&mut mirror, "mirror", 2);
+    folder.restore(&mut destination, "");
+    source.put(b"a/2", b"2");
+    assert_rejected(mirror, "destination cluster was restored or replaced: its raft term is ");
+}

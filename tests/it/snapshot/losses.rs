@@ -74,3 +74,18 @@ fn a_damaged_meta_page_fails_verification_and_other_readers_warn() {
         fs::remove_dir_all(folder.join("restored")).unwrap();
     }
 }
+
+#[test]
+fn a_deletion_of_nothing_is_not_reported_as_lost_and_an_unreadable_wal_is_reported() {
+    for minor in servers::here(&["3.4"]) {
+        let mut etcd = Etcd::version(minor).unwrap();
+        let data = etcd.data();
+        prepare(&etcd, &data, &["put k 1", "del missing"]);
+        etcd.stop();
+        let said = || run_offline(&data, "get k --snapshot .").said();
+        assert!(said().contains("unless the member was stopped cleanly"), "{}", said());
+        fs::remove_dir_all(data.join("member/wal")).unwrap();
+        fs::create_dir(data.join("member/wal")).unwrap();
+        assert!(said().contains("may be missing: no write-ahead log in "), "{}", said());
+    }
+}

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::{prepare, run_offline};
+use crate::support::damage::set_compacted_revision;
 use crate::support::{Etcd, ours, servers, words};
 
 #[test]
@@ -45,4 +46,20 @@ fn a_restored_subset_has_a_bumped_revision_no_alarm_and_only_its_keys() {
         prepare(&restored, folder, &["compaction 16 --physical"]);
         ours(&restored, &words("get '' --prefix")).assert_prints("kept\n1\nnew\n1\n");
     });
+}
+
+/// As in subsets of earlier releases, and after old servers have compacted the latest deletions.
+#[test]
+fn on_purpose_a_revision_is_bumped_beyond_the_compacted_one() {
+    let (mut etcd, folder) = (Etcd::start(), tempfile::tempdir().unwrap());
+    let folder = folder.path();
+    prepare(&etcd, folder, &["put k 1", "compaction 2 --physical"]);
+    etcd.stop();
+    set_compacted_revision(&etcd.data(), 100);
+    let database = etcd.data().join("member/snap/db").display().to_string();
+    let restore =
+        format!("snapshot restore {database} --skip-hash-check --bump-revision 5 --mark-compacted");
+    assert_eq!(run_offline(folder, &restore).status, 0);
+    let restored = run_offline(folder, "get k --snapshot default.etcd -w json");
+    assert!(restored.text().contains(r#""revision":105,"#), "{restored}");
 }
