@@ -96,12 +96,12 @@ fn a_power_cut_during_migrate_leaves_the_old_version_or_the_new_one() {
         let target = Version { major: 3, minor: 7, patch: 0 };
         migrate::migrate(&data, target, false, None, || Ok(())).unwrap();
     };
-    let keys = hash::of_file(&path, 0, |_| Progress::hidden()).unwrap();
+    let keys = hash::of_file(&path, 0, |_, _| Progress::hidden()).unwrap();
     let mut seen = BTreeMap::new();
     at_every_sync(path.parent().unwrap(), run, |state, which| {
         let path = state.join("db");
         let left = contents(&path).unwrap_or_else(|err| panic!("{which}: {err}"));
-        assert_eq!(hash::of_file(&path, 0, |_| Progress::hidden()).unwrap(), keys, "{which}");
+        assert_eq!(hash::of_file(&path, 0, |_, _| Progress::hidden()).unwrap(), keys, "{which}");
         *seen.entry(left.version).or_insert(0) += 1;
     });
     assert_eq!(seen.keys().collect::<Vec<_>>(), ["3.6.0", "3.7.0"]);
