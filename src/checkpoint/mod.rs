@@ -7,9 +7,7 @@ mod file;
 
 use ring::digest::{SHA256, digest};
 
-use crate::go::quote::quote;
 use crate::proto::{Event, ResponseHeader, is_deletion};
-use crate::request::after_prefix;
 
 /// The contents of a checkpoint file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -73,7 +71,7 @@ impl Checkpoint {
             match event.kv.as_ref().filter(|kv| kv.mod_revision > self.source.revision) {
                 None => {}
                 Some(_) if is_deletion(event) => {
-                    self.keys.count = self.keys.count.saturating_sub(1)
+                    self.keys.count = self.keys.count.saturating_sub(1);
                 }
                 Some(kv) => {
                     let is_new = kv.create_revision == kv.mod_revision;
@@ -114,20 +112,5 @@ impl Witness {
     #[must_use]
     pub fn new(key: &[u8], value: &[u8], revision: i64) -> Self {
         Self { key: key.to_vec(), revision, sha256: digest(&SHA256, value).as_ref().to_vec() }
-    }
-}
-
-impl std::fmt::Display for Scope {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let keys = match (&*self.key, &*self.range_end) {
-            ([0], [0]) => "all keys".to_owned(),
-            (key, []) => format!("the key {}", quote(key)),
-            (key, end) if end == after_prefix(key) => format!("the prefix {}", quote(key)),
-            (key, end) => format!("the keys from {} to {}", quote(key), quote(end)),
-        };
-        match &self.dest_prefix {
-            Some(prefix) => write!(f, "a mirror of {keys} to the prefix {}", quote(prefix)),
-            None => write!(f, "a watch of {keys}"),
-        }
     }
 }

@@ -11,7 +11,7 @@ use crate::error::{Error, Result};
 use crate::go::quote::quote;
 use crate::output::warn;
 use crate::proto::ResponseHeader;
-use crate::request::{Delete, Operation, Range, RangeEnd, Txn};
+use crate::request::{Delete, Operation, Range, RangeEnd, Txn, after_prefix};
 
 /// Maximum delay until progress is written.
 const PACE: Duration = Duration::from_millis(200);
@@ -45,9 +45,11 @@ impl Tracker {
         let settled = Checkpoint::read(&path)?.unwrap_or_default();
         let tracker = Self { path, scope, received: settled.clone(), settled, due: None };
         match &tracker.settled.scope {
-            Some(known) if *known != tracker.scope => {
-                Err(tracker.misfit(&format!("belongs to {known}, not to {}", tracker.scope)))
-            }
+            Some(known) if *known != tracker.scope => Err(tracker.misfit(&format!(
+                "belongs to {}, not to {}",
+                describe(known),
+                describe(&tracker.scope)
+            ))),
             _ => Ok(tracker),
         }
     }
@@ -91,12 +93,22 @@ impl Tracker {
     /// # Errors
     /// It has another history, or a request failed.
     pub async fn verify_source(&mut self, source: &Cluster) -> Result<()> {
-        let source = &source.without_deadline();
+        let source = source.without_deadline();
+        match self.check_source(&source).await {
+            // It was restored between two of the requests.
+            Err(err) if err.message().ends_with("is a future revision") => {
+                self.check_source(&source).await
+            }
+            checked => checked,
+        }
+    }
+
+    async fn check_source(&mut self, source: &Cluster) -> Result<()> {
         let (known, header) = (&self.settled.source, self.header(source, 0).await?);
         self.check_id(SOURCE, known, &header)?;
         if self.settled.scope.is_none() {
             self.check_position(SOURCE, known, &header)?;
-            let (path, scope) = (self.path.display(), &self.scope);
+            let (path, scope) = (self.path.display(), describe(&self.scope));
             warn(&format!(
                 "{path} is from an earlier release, and does not record what it belongs to: assuming {scope}"
             ));
@@ -314,4 +326,17 @@ fn unless_compacted<T>(result: Result<T>) -> Result<Option<T>> {
 
 fn is_denied(err: &Error) -> bool {
     err.message().ends_with("permission denied")
+}
+
+fn describe(scope: &Scope) -> String {
+    let keys = match (&*scope.key, &*scope.range_end) {
+        ([0], [0]) => "all keys".to_owned(),
+        (key, []) => format!("the key {}", quote(key)),
+        (key, end) if end == after_prefix(key) => format!("the prefix {}", quote(key)),
+        (key, end) => format!("the keys from {} to {}", quote(key), quote(end)),
+    };
+    match &scope.dest_prefix {
+        Some(prefix) => format!("a mirror of {keys} to the prefix {}", quote(prefix)),
+        None => format!("a watch of {keys}"),
+    }
 }
