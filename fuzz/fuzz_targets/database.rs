@@ -78,7 +78,7 @@ fn read(data: &[u8]) {
 
 /// Returns the keys of a range, or `None` if it cannot be read.
 fn read_keys(path: &Path, range: &Range) -> Option<Vec<Vec<u8>>> {
-    let opened = OfflineDatabase::open(path, false).ok()?;
+    let opened = OfflineDatabase::open(path).ok()?;
     let mut pieces = opened.range(range).ok()?;
     let (mut keys, mut pairs) = (Vec::new(), Vec::new());
     while pieces.next(&mut pairs).ok()? {

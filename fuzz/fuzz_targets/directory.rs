@@ -54,7 +54,7 @@ fn run(data: &[u8]) {
     write(&path, &bytes);
     write(&member.join("wal").join("0000000000000000-0000000000000000.wal"), taken.0);
     let data_dir = scratch().join("data");
-    if let Ok(opened) = OfflineDatabase::open(&data_dir, false) {
+    if let Ok(opened) = OfflineDatabase::open(&data_dir) {
         let all = Range { end: RangeEnd::Prefix, ..Range::default() };
         let mut pairs = Vec::new();
         if let Ok(mut pieces) = opened.range(&all) {

@@ -9,7 +9,7 @@ use etcdctl::cluster::tls::TlsFiles;
 use etcdctl::cmd::kube::{InputFormat, pairs};
 use etcdctl::cmd::txn::{compare, line};
 use etcdctl::contexts::toml::Toml;
-use etcdctl::export::{Entry, Head, Reader, Writer};
+use etcdctl::export::{Entry, Head, Options, Reader, Writer};
 use etcdctl::go::duration::GoDuration;
 use etcdctl::go::{address, csv, number, quote, redact, scan, suggest, tokens, url};
 use etcdctl_fuzz::{Taken, fixture, plant, scratch, write};
@@ -91,6 +91,7 @@ fn seeds() -> Vec<Vec<u8>> {
         seeds.push(with(FORMS, text.as_bytes()));
     }
     for text in [
+        include_str!("../../tests/fixtures/exports/2.jsonl"),
         "{\"etcdctl_export\":1,\"revision\":9}\n{\"lease\":\"4d\",\"ttl\":60}\n{\"key\":\"a\",\"lease\":\"4d\",\"value\":{\"base64\":\"/w==\"}}\n",
         "{\"header\":{\"cluster_id\":1,\"revision\":9},\"kvs\":[{\"key\":\"YQ==\",\"value\":\"azhzAA==\"}],\"count\":1}",
     ] {
@@ -192,7 +193,7 @@ fn certificates(taken: &mut Taken<'_>) {
 fn exports(bytes: &[u8]) {
     let read = |bytes: &[u8], partial| {
         let mut pairs = Vec::new();
-        let reader = Reader { name: "FILE", partial };
+        let reader = Reader { name: "FILE", options: Options { partial, ..Options::default() } };
         let outcome = reader.read(bytes, &mut |entry| {
             if let Entry::Pair(pair) = entry {
                 pairs.push(pair);

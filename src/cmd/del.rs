@@ -54,7 +54,7 @@ pub struct Args {
     yes: bool,
     /// Export the keys to FILE before they are deleted
     ///
-    /// `etcdctl import FILE` restores them.
+    /// `etcdctl import FILE --leases grant` restores them; without --leases, keys with a lease are left out.
     /// An earlier FILE is kept under a dated name. With DIR/, each backup gets a dated name in DIR.
     #[arg(long, value_name = "FILE", value_parser = arg::path())]
     backup_to: Option<PathBuf>,

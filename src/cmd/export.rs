@@ -75,7 +75,10 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
     }
     let source = args.region.file().map(|path| path.display().to_string());
     let pinned = args.region.open(cx).await?;
-    let head = Head { source, ..head(&pinned, &selection) };
+    let mut head = Head { source, ..pinned.head(&selection)? };
+    if limit < usize::MAX {
+        (head.limit, head.complete) = (Some(limit as u64), Some(false));
+    }
     let work = Box::pin(async {
         let export = match &args.output {
             Some(path) => Export::to_file(path, &head)?,
@@ -94,20 +97,13 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
     Ok(())
 }
 
-/// Returns the first line of an export.
-fn head(pinned: &Pinned<'_>, selection: &Selection) -> Head {
-    let Pinned { revision, cluster_id, .. } = pinned;
-    let namespace = selection.namespace.clone();
-    Head { revision: *revision, cluster_id: *cluster_id, namespace, source: None }
-}
-
 /// Exports keys of a cluster to a file before they are deleted. Returns their number.
 ///
 /// # Errors
 /// The keys cannot be read, or the file cannot be written.
 pub async fn back_up(pinned: &Pinned<'_>, selection: &Selection, path: &Path) -> Result<u64> {
     let export = Box::pin(async {
-        let export = Export::to_backup(path, &head(pinned, selection))?;
+        let export = Export::to_backup(path, &pinned.head(selection)?)?;
         write(export, pinned, selection, true, usize::MAX).await
     });
     run_writing(path, export).await

@@ -4,21 +4,27 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use crate::arg::{self, Bytes};
+use crate::cluster::batch::RequestLimit;
 use crate::cmd::apply::{self, Flags, Job, LeasePolicy};
 use crate::cmd::kube::Decryption;
 use crate::cmd::region::Filter;
 use crate::context::Context;
 use crate::error::{Error, Result};
+use crate::export::{Encoding, Gap, Options};
+use crate::files::destination;
 use crate::member::open::OfflineDatabase;
-use crate::output::Format;
+use crate::output::{Format, warn};
 use crate::request::RangeEnd;
 use crate::source::Source;
+use crate::survey::selection::Selection;
 
 /// Write the keys of an export or a snapshot to a cluster
 ///
-/// FILE is an export, the output of `get -w jsonl` or `get -w json`, or a snapshot; - is standard input. Existing keys
-/// are left alone unless --overwrite or --delete is given. The changes are shown first, and a confirmation is requested.
-/// A key that is changed by another client meanwhile is not written.
+/// FILE is an export, a snapshot, or the output of `get` with -w json, jsonl or fields; - is standard input. Missing keys
+/// are created. Keys that have another value are listed and left alone, and the exit status is 7; the same Kubernetes
+/// object counts as equal however it is encoded or encrypted. The changes are shown first, and a confirmation is
+/// requested. A key that is changed by another client meanwhile is not written. After an interruption, the same command
+/// continues.
 ///
 /// To an API server, these are ordinary changes. Objects keep their UIDs and owners, so import what belongs together:
 /// warnings name missing owners and namespaces, addresses that another Service has, and objects that would be deleted or
@@ -49,6 +55,17 @@ pub struct Args {
     /// Accept an export that is truncated
     #[arg(long, help_heading = "Source")]
     partial: bool,
+    /// Encoding of JSON pairs without a header
+    ///
+    /// The elements of kvs in `get -w json` are base64, and the lines of `get -w jsonl` are text. Only needed for a file
+    /// that can be both.
+    #[arg(long, help_heading = "Source", value_name = "base64|text", value_parser = encoding)]
+    encoding: Option<Encoding>,
+    /// Accept output of get in which all values are empty
+    ///
+    /// With -w json and -w fields, that looks like the output of --keys-only.
+    #[arg(long, help_heading = "Source")]
+    empty_values: bool,
     /// Select the keys with this prefix
     #[arg(long, help_heading = "Range", value_name = "PREFIX")]
     prefix: Option<Bytes>,
@@ -62,9 +79,15 @@ pub struct Args {
     overwrite: bool,
     /// Delete keys that FILE does not have
     ///
-    /// Only affects keys with the selected prefix or in the selected namespace.
+    /// Only affects keys with the selected prefix or in the selected namespace, and none that are attached to a lease.
+    /// FILE must be a snapshot, or an export of all selected keys.
     #[arg(long)]
     delete: bool,
+    /// Allow --delete if FILE does not record its selection
+    ///
+    /// Confirms that no selected key was left out of the output of get, or of an export of version 1.
+    #[arg(long)]
+    assume_complete: bool,
     /// How to import keys with a lease
     ///
     /// skip leaves them out, grant attaches them to a new lease, and detach writes them without one.
@@ -93,6 +116,14 @@ impl FromStr for Leases {
     }
 }
 
+fn encoding(text: &str) -> Result<Encoding, String> {
+    match text {
+        "base64" => Ok(Encoding::Base64),
+        "text" => Ok(Encoding::Text),
+        _ => Err("expected base64 or text".to_owned()),
+    }
+}
+
 pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
     let path = match (&args.file, &args.snapshot) {
         (Some(path), None) | (None, Some(path)) => path,
@@ -109,23 +140,34 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
     let keys = args.decryption.keys()?;
     let mut out = cx.output(&Format::FOR_FACTS)?;
     let selection = args.filter.selection(args.prefix.unwrap_or_default().0, RangeEnd::Prefix);
-    let mut target_selection = selection.clone();
-    if let Some(Bytes(to)) = args.dest_prefix {
-        for excluded in &mut target_selection.exclude {
-            if let Some(rest) = excluded.strip_prefix(selection.key.as_slice()) {
-                *excluded = [&to, rest].concat();
-            }
-        }
-        target_selection.key = to;
-    }
+    let target_selection =
+        args.dest_prefix.map_or_else(|| selection.clone(), |Bytes(to)| moved(&selection, to));
     let is_stdin = path == Path::new("-");
+    if let Some(backup) = &args.flags.backup_to {
+        destination::check_is_not_input(
+            backup,
+            if is_stdin { Path::new("/dev/stdin") } else { path },
+        )?;
+    }
     let path = if is_stdin { Path::new("standard input") } else { path };
     let name = path.display().to_string();
+    let Args { partial, encoding, empty_values, .. } = args;
+    let options = Options { partial, encoding, empty_values };
     let opened = if is_stdin {
-        OfflineDatabase::read(std::io::stdin().lock(), path, args.partial)?
+        OfflineDatabase::read(std::io::stdin().lock(), path, options)?
     } else {
-        cx.file(path, args.partial)?
+        OfflineDatabase::open_with(path, options)?
     };
+    for warning in &opened.warnings {
+        warn(warning);
+    }
+    if args.delete {
+        match opened.gap(&selection)? {
+            Some(Gap::Unknown) if args.assume_complete => {}
+            Some(gap) => return Err(incomplete(&name, gap)),
+            None => {}
+        }
+    }
     let input = Source::File(opened).pin(&[], args.rev, false).await?;
     let cluster = cx.cluster().await?.clone();
     let Leases(leases) = args.leases;
@@ -135,6 +177,7 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
         input,
         selection,
         cluster: &cluster,
+        limit: RequestLimit::new(&cluster),
         target_selection,
         target_revision: 0,
         deleted_at: None,
@@ -144,4 +187,29 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
         keys,
     };
     Box::pin(apply::run(&job, &args.flags, &mut out, cx)).await
+}
+
+/// Returns a selection with another prefix.
+fn moved(selection: &Selection, to: Vec<u8>) -> Selection {
+    let mut moved = selection.clone();
+    for excluded in moved.exclude.iter_mut().chain(&mut moved.exclude_keys) {
+        if let Some(rest) = excluded.strip_prefix(selection.key.as_slice()) {
+            *excluded = [&to, rest].concat();
+        }
+    }
+    Selection { key: to, ..moved }
+}
+
+/// Returns the error for `--delete` with a file that may lack keys although they existed.
+fn incomplete(name: &str, gap: Gap) -> Error {
+    let (why, hint) = match gap {
+        Gap::Known(why) => {
+            (why, "import it without --delete, or select only keys that it has all of")
+        }
+        Gap::Unknown => (
+            "it does not record how its keys were selected".to_owned(),
+            "if no selected key was left out of it, pass --assume-complete",
+        ),
+    };
+    Error::failure(format!("--delete needs all selected keys in {name}, but {why}")).hint(hint)
 }

@@ -43,6 +43,9 @@ pub struct Filter {
     /// Leave out keys with this prefix; can be repeated
     #[arg(long, help_heading = "Range", value_name = "PREFIX")]
     exclude: Vec<Bytes>,
+    /// Leave out this key; can be repeated
+    #[arg(long, help_heading = "Range", value_name = "KEY")]
+    exclude_key: Vec<Bytes>,
     /// Select the objects of a Kubernetes namespace
     ///
     /// The namespace itself is included.
@@ -160,6 +163,7 @@ impl Filter {
             key,
             end,
             exclude: self.exclude.iter().map(|prefix| prefix.0.clone()).collect(),
+            exclude_keys: self.exclude_key.iter().map(|key| key.0.clone()).collect(),
             namespace: self.namespace.clone(),
             etcd_prefix,
         }

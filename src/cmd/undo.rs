@@ -4,6 +4,7 @@ use std::cell::OnceCell;
 
 use crate::arg::{self, Bytes};
 use crate::cluster::Cluster;
+use crate::cluster::batch::RequestLimit;
 use crate::cmd::apply::{self, Flags, Job, LeasePolicy};
 use crate::cmd::get::PREFIX_OR_FROM_KEY;
 use crate::cmd::region::Filter;
@@ -19,8 +20,8 @@ use crate::source::Source;
 /// Restore an earlier version of a key
 ///
 /// Writes the value that KEY had before its latest change, or deletes KEY if that change created it. With --to-rev, keys
-/// are written as they were at that revision. Undoing twice has no effect. Only versions since the last compaction are
-/// available; for older ones, import a backup.
+/// are written as they were at that revision; without it, a second undo reverts the first. Keys that are attached to a
+/// lease are not deleted. Only versions since the last compaction are available; for older ones, import a backup.
 ///
 /// If KEY is deleted, the whole history is replayed to find its last version. A member reads it while writes wait, about
 /// 0.8 µs per revision. Of several endpoints, a follower replays.
@@ -87,6 +88,7 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
         target_selection: selection.clone(),
         selection,
         cluster: &cluster,
+        limit: RequestLimit::new(&cluster),
         target_revision,
         deleted_at,
         overwrite: true,

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use crate::cluster::kms::Plugins;
 use crate::cmd::kube::Objects;
 use crate::error::Result;
+use crate::export::can_be_nested;
 use crate::kube::encryption::{Keys, Plaintext, encryption_info};
 use crate::kube::json::{self, Style};
 use crate::kube::when::Change;
@@ -134,7 +135,7 @@ impl Values {
         Pair { value, ..pair.clone() }
     }
 
-    /// Returns a value for structured formats. Objects and JSON are nested, other values are bytes.
+    /// Returns a value for structured formats. Objects and arrays are nested, other values are bytes.
     pub async fn field(&mut self, pair: &Pair) -> Value {
         let plain = self.open(pair).await;
         let mut text = Vec::new();
@@ -142,9 +143,8 @@ impl Values {
             Content::Object(object) => object.json(Style::Server, &mut text),
             Content::Hidden(why) => return Value::Object(vec![("why", Value::Text(why))]),
             Content::Plain(value) => {
-                if let Ok(tree) = json::read(value) {
-                    json::write(&tree, Style::Server, &mut text);
-                }
+                let bytes = || Value::Bytes(Bytes::copy_from_slice(value));
+                return nested(value).map_or_else(bytes, Value::Json);
             }
         }
         match serde_json::from_slice(&text) {
@@ -211,6 +211,14 @@ fn invisible_change(old: &[u8], new: &[u8]) -> String {
         _ => "only the encoding differs",
     };
     what.to_owned()
+}
+
+/// Parses a JSON object or array, unless that would round a number, or it could be mistaken for other bytes.
+fn nested(value: &[u8]) -> Option<serde_json::Value> {
+    let tree = json::read(value).ok().filter(can_be_nested)?;
+    let parsed: serde_json::Value = serde_json::from_slice(value).ok()?;
+    let is_exact = json::read(parsed.to_string().as_bytes()).is_ok_and(|printed| printed == tree);
+    (is_exact && (parsed.is_object() || parsed.is_array())).then_some(parsed)
 }
 
 /// Returns a key as a single line of text.

@@ -46,14 +46,14 @@ impl Context {
     /// Returns the snapshot file or data directory at `file`, or else the cluster.
     pub async fn source(&mut self, file: Option<&Path>) -> Result<Source<'_>> {
         match file {
-            Some(path) => Ok(Source::File(self.file(path, false)?)),
+            Some(path) => Ok(Source::File(self.file(path)?)),
             None => Ok(Source::Cluster(self.cluster().await?)),
         }
     }
 
-    /// Opens a snapshot file, an export or a data directory. With `partial`, an export may be truncated.
-    pub fn file(&mut self, path: &Path, partial: bool) -> Result<OfflineDatabase> {
-        let opened = OfflineDatabase::open(path, partial)?;
+    /// Opens a snapshot file, an export or a data directory.
+    pub fn file(&mut self, path: &Path) -> Result<OfflineDatabase> {
+        let opened = OfflineDatabase::open(path)?;
         for warning in &opened.warnings {
             // Printed once, because a command may open the same file twice.
             self.warn_once(warning);

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::io::{self, Write};
 use std::path::Path;
 
-use super::writer::{Head, Writer};
+use super::{Head, Writer};
 use crate::error::{Error, Result};
 use crate::files::destination::{Dated, Destination, Purpose, Sink};
 use crate::go::errno::call_error;

@@ -1,7 +1,6 @@
 //! A key-value pair as a JSON object: in `jsonl`, in exports, and in the responses that the official client prints.
 
 use base64_simd::STANDARD;
-use bytes::Bytes;
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 use serde_json::{Map, Value};
@@ -9,7 +8,17 @@ use serde_json::{Map, Value};
 use crate::arg;
 use crate::go::number::lease_id;
 use crate::json_text::{push_base64, push_number, push_object, push_string};
+use crate::kube::Tree;
 use crate::reply::Pair;
+
+/// How the keys and values of pairs are written in JSON strings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Encoding {
+    /// As in `-w jsonl`.
+    Text,
+    /// As in `-w json`.
+    Base64,
+}
 
 /// A key-value pair, with or without its value.
 pub struct PairEntries<'a> {
@@ -88,26 +97,38 @@ impl Serialize for TextOrBase64<'_> {
 /// # Errors
 /// Why it is not a key with a value.
 pub fn from_line(mut object: Map<String, Value>) -> Result<Pair, &'static str> {
-    let mut bytes = |name| match object.swap_remove(name) {
-        Some(Value::String(text)) => Ok(Some(Bytes::from(text))),
-        Some(Value::Object(members)) => match members.iter().next() {
-            Some((name, Value::String(text))) if name == "base64" && members.len() == 1 => {
-                Ok(Some(STANDARD.decode_to_vec(text).map_err(|_| "invalid base64")?.into()))
-            }
-            _ => Err("decoded values cannot be restored: write them without --decode"),
-        },
-        Some(_) => Err("decoded values cannot be restored: write them without --decode"),
-        None => Ok(None),
-    };
-    let key = bytes("key")?.unwrap_or_default();
-    let value = bytes("value")?.ok_or("the value is missing: write it without --keys-only")?;
+    let mut bytes = |name| object.swap_remove(name).map(text_or_base64).transpose();
+    let key = bytes("key")?.unwrap_or_default().into();
+    let value = bytes("value")?.ok_or("the value is missing: write it without --keys-only")?.into();
     let lease = match object.get("lease") {
-        Some(Value::String(id)) => {
-            arg::lease(id).ok().filter(|id| *id >= 0).ok_or("invalid lease ID")?
-        }
-        _ => 0,
+        Some(Value::String(id)) => arg::lease(id).ok(),
+        None | Some(Value::Null) => Some(0),
+        Some(id) => id.as_i64(),
     };
-    checked(Pair { key, value, lease, ..numbers(&object) })
+    checked(Pair { key, value, lease: lease.ok_or("invalid lease ID")?, ..numbers(&object) })
+}
+
+/// Parses what [`TextOrBase64`] has serialized.
+pub fn text_or_base64(value: Value) -> Result<Vec<u8>, &'static str> {
+    const DECODED: &str = "decoded values cannot be restored: use get without --decode, or export";
+    match value {
+        Value::String(text) => Ok(text.into()),
+        Value::Object(members) if members.len() == 1 => {
+            let text = members.get("base64").and_then(Value::as_str).ok_or(DECODED)?;
+            STANDARD.decode_to_vec(text).map_err(|_| "invalid base64")
+        }
+        _ => Err(DECODED),
+    }
+}
+
+/// Returns whether a value that is JSON can be printed as such, without being mistaken for [`TextOrBase64`].
+#[must_use]
+pub fn can_be_nested(value: &Tree<'_>) -> bool {
+    match value {
+        Tree::Text(_) => false,
+        Tree::Map(members) => members.len() != 1 || value.get("base64").is_none(),
+        _ => true,
+    }
 }
 
 /// Parses a pair of a response as the official client prints it, or the gRPC gateway: bytes in base64, and no fields that
@@ -118,8 +139,8 @@ pub fn from_line(mut object: Map<String, Value>) -> Result<Pair, &'static str> {
 pub fn from_response(object: &Map<String, Value>) -> Result<Pair, &'static str> {
     let bytes = |name| match object.get(name) {
         Some(Value::String(text)) => STANDARD.decode_to_vec(text).map_err(|_| "invalid base64"),
+        None | Some(Value::Null) => Ok(Vec::new()),
         Some(_) => Err("invalid base64"),
-        None => Ok(Vec::new()),
     };
     let (key, value) = (bytes("key")?.into(), bytes("value")?.into());
     checked(Pair { key, value, lease: number(object.get("lease")), ..numbers(object) })
@@ -150,6 +171,8 @@ pub fn number(value: Option<&Value>) -> i64 {
 
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
+
     use super::*;
 
     fn parsed(text: &str) -> Result<Pair, &'static str> {
@@ -169,7 +192,7 @@ mod tests {
                 create_revision: 3,
                 mod_revision: 4,
                 version: 2,
-                lease: if length % 2 == 0 { 7 } else { 0 },
+                lease: 7 * (length % 3 - 1),
             };
             let text = serde_json::to_string(&PairEntries { pair: &pair, value: true }).unwrap();
             let mut appended = Vec::new();

@@ -1,28 +1,16 @@
 //! Writes an export, and computes its checksum.
 
 use std::io::{self, Write};
+use std::time::SystemTime;
 
 use ring::digest::{Context, SHA256};
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::{FORMAT, push_pair};
+use super::{Head, push_pair};
 use crate::go::number::lease_id;
 use crate::hex;
 use crate::reply::Pair;
-
-/// What an export is of.
-#[derive(Clone, Debug, Default)]
-pub struct Head {
-    /// The revision that the keys were read at.
-    pub revision: i64,
-    /// The ID of the cluster, or 0 if it is unknown.
-    pub cluster_id: u64,
-    /// The Kubernetes namespace, if only that was exported.
-    pub namespace: Option<String>,
-    /// The file that the keys were read from, if there is one.
-    pub source: Option<String>,
-}
 
 /// An export being written.
 pub struct Writer<W> {
@@ -36,23 +24,14 @@ pub struct Writer<W> {
 impl<W: Write> Writer<W> {
     /// Writes the first line.
     pub fn new(out: W, head: &Head) -> io::Result<Self> {
-        let mut line = json!({ "etcdctl_export": FORMAT, "revision": head.revision });
-        let id = (head.cluster_id != 0).then(|| format!("{:x}", head.cluster_id));
-        for (name, value) in
-            [("cluster_id", &id), ("namespace", &head.namespace), ("source", &head.source)]
-        {
-            if let Some(value) = value {
-                line[name] = json!(value);
-            }
-        }
         let mut writer = Self { out, checksum: Context::new(&SHA256), line: Vec::new(), keys: 0 };
-        writer.write(&line)?;
+        writer.write(&head.to_json(SystemTime::now()))?;
         Ok(writer)
     }
 
     /// Writes a lease with its TTL in seconds.
     pub fn lease(&mut self, id: i64, ttl: i64) -> io::Result<()> {
-        self.write(&json!({ "lease": lease_id(id), "ttl": ttl }))
+        self.write(&lease_line(id, ttl))
     }
 
     /// Writes a key with its value.
@@ -81,4 +60,9 @@ impl<W: Write> Writer<W> {
         self.checksum.update(&self.line);
         self.out.write_all(&self.line)
     }
+}
+
+/// Returns the line of a lease with its TTL in seconds.
+pub fn lease_line(id: i64, ttl: i64) -> Value {
+    json!({ "lease": lease_id(id), "ttl": ttl })
 }

@@ -15,7 +15,7 @@ use super::losses::{self, Inspection};
 use super::raft::Metadata;
 use crate::bolt::database::Db;
 use crate::error::{Error, Result};
-use crate::export::{self, Converted};
+use crate::export::{self, Converted, Coverage, Gap, Options};
 use crate::keyspace::error::{KeySpaceError, into_error};
 use crate::keyspace::history::{self, Past};
 use crate::keyspace::history_size::{self, Found};
@@ -25,6 +25,7 @@ use crate::keyspace::records::{self, ClassifiedRecord};
 use crate::request::{History, Range};
 use crate::snapshot::stream::{self, Stream};
 use crate::snapshot::{open, status, subset};
+use crate::survey::selection::Selection;
 
 /// A database that is not in use by a server.
 pub struct OfflineDatabase {
@@ -38,55 +39,66 @@ pub struct OfflineDatabase {
     verified: AtomicBool,
     /// Whether the file has the history of its keys. An export has only one revision.
     pub has_history: bool,
+    /// Which keys each part of an export has.
+    coverage: Vec<Coverage>,
     /// The TTLs of the leases, once they have been read.
     leases: OnceLock<HashMap<i64, i64>>,
 }
 
 impl OfflineDatabase {
-    /// Opens a snapshot file, an export or a data directory. A file may be a pipe, or compressed with gzip. With
-    /// `partial`, an export may be truncated.
+    /// Opens a snapshot file, an export or a data directory. A file may be a pipe, or compressed with gzip.
     ///
     /// # Errors
     /// The path does not exist, is not a database, is corrupt, or is in use by a server.
-    pub fn open(path: &Path, partial: bool) -> Result<Self> {
+    pub fn open(path: &Path) -> Result<Self> {
+        Self::open_with(path, Options::default())
+    }
+
+    /// Opens a path with options for exports.
+    ///
+    /// # Errors
+    /// See [`OfflineDatabase::open`].
+    pub fn open_with(path: &Path, options: Options) -> Result<Self> {
         if path.is_dir() {
             return Ok(Self::new(open::open(&directory::database(path))?));
         }
-        match File::open(path) {
-            Ok(file) if stream::is_stream(&file) || export::is_export(&stream::head_of(&file)) => {
-                Self::read(file, path, partial)
+        // Errors are reported when the file is opened as a database.
+        let file = File::open(path).ok();
+        let head = file.as_ref().map(stream::head_of).unwrap_or_default();
+        match file.filter(|file| stream::is_stream(file) || export::is_export(&head)) {
+            Some(file) => Self::read(file, path, options),
+            None => {
+                open::open(path).map(Self::new).map_err(|err| export::name_dump(err, path, &head))
             }
-            // Errors are reported when the file is opened as a database.
-            _ => Ok(Self::new(open::open(path)?)),
         }
     }
 
     /// Returns whether a path is that of a valid snapshot, export or data directory. Does not read from pipes.
     #[must_use]
     pub fn is_at(path: &Path) -> bool {
-        directory::database(path).is_file() || (path.is_file() && Self::open(path, false).is_ok())
+        directory::database(path).is_file() || (path.is_file() && Self::open(path).is_ok())
     }
 
     /// Reads a snapshot or an export, such as standard input, into a temporary file.
     ///
     /// # Errors
     /// See [`OfflineDatabase::open`]; there is no space for the file.
-    pub fn read(input: impl Read, name: &Path, partial: bool) -> Result<Self> {
-        let input = Stream::new(input, partial).map_err(|err| open::stream_error(name, &err))?;
-        if export::is_export(input.head()) {
-            return Self::of_export(input, name, partial);
+    pub fn read(input: impl Read, name: &Path, options: Options) -> Result<Self> {
+        let input =
+            Stream::new(input, options.partial).map_err(|err| open::stream_error(name, &err))?;
+        let head = input.head().to_vec();
+        if export::is_export(&head) {
+            return Self::of_export(input, name, options);
         }
-        Ok(Self::new(open::read(input, name)?))
+        open::read(input, name).map(Self::new).map_err(|err| export::name_dump(err, name, &head))
     }
 
-    fn of_export(input: impl Read, name: &Path, partial: bool) -> Result<Self> {
-        let reader = export::Reader { name: &name.display().to_string(), partial };
-        let Converted { file, cluster_id } = export::to_database(BufReader::new(input), &reader)?;
-        let mut opened = Self::of_snapshot(file, name)?;
-        opened.has_history = false;
-        opened.identity =
-            (cluster_id != 0).then_some(Metadata { cluster: Some(cluster_id), node: None });
-        Ok(opened)
+    fn of_export(input: impl Read, name: &Path, options: Options) -> Result<Self> {
+        let reader = export::Reader { name: &name.display().to_string(), options };
+        let Converted { db, summary } = export::to_database(BufReader::new(input), &reader)?;
+        let identity =
+            Some(Metadata { cluster: Some(summary.cluster_id), node: Some(summary.member_id) });
+        Ok(Self { identity, has_history: false, coverage: summary.coverage, ..Self::new(db) })
     }
 
     /// Opens a snapshot in a file that is open already; `name` is for error messages.
@@ -101,7 +113,7 @@ impl OfflineDatabase {
         let Inspection { identity, warnings } = losses::inspect(&db);
         let verified = AtomicBool::default();
         let leases = OnceLock::new();
-        Self { db, identity, warnings, verified, has_history: true, leases }
+        Self { db, identity, warnings, verified, has_history: true, coverage: Vec::new(), leases }
     }
 
     /// Executes a range request. The first one also verifies the checksum at the end of the file, if there is one.
@@ -218,6 +230,28 @@ impl OfflineDatabase {
         };
         let hash = digest(&SHA1_FOR_LEGACY_USE_ONLY, &only.to_be_bytes());
         Ok(hash.as_ref().first_chunk().map_or(0, |id| u64::from_be_bytes(*id)))
+    }
+
+    /// Returns the IDs of the cluster and the member, each 0 if it is unknown.
+    ///
+    /// # Errors
+    /// The database is corrupt.
+    pub fn ids(&self) -> Result<(u64, u64)> {
+        let head = metadata::read_metadata(&mut self.db.walk());
+        let head = head.map_err(|fault| fault.into_error(&self.db))?;
+        Ok((self.cluster()?, self.member_id(&head.members)))
+    }
+
+    /// Returns why the file may lack selected keys that existed at its revision, or `None` if it has all.
+    ///
+    /// # Errors
+    /// The database is corrupt.
+    pub fn gap(&self, selection: &Selection) -> Result<Option<Gap>> {
+        if !self.has_history {
+            return Ok(Coverage::gap_of(&self.coverage, selection));
+        }
+        let is_subset = subset::is_subset(&self.db).map_err(|fault| fault.into_error(&self.db))?;
+        Ok(is_subset.then_some(Gap::Unknown))
     }
 
     /// Returns the TTL in seconds that a lease was granted with, or `None` if it does not exist.

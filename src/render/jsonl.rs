@@ -10,7 +10,7 @@ use super::event::{Event, Progress, WatchPart};
 use super::node::{self, Readable};
 use super::object::{Decode, DecodedValue};
 use crate::error::Result;
-use crate::export::{PairEntries, TextOrBase64, push_pair};
+use crate::export::{PairEntries, TextOrBase64, can_be_nested, push_pair};
 use crate::kube::Tree;
 use crate::kube::json::{self, Style};
 use crate::reply::{Pair, Reply, Tail};
@@ -104,7 +104,9 @@ fn object(pair: &Pair, decode: &Decode) -> Vec<u8> {
             json::write(&Tree::Map(members), Style::Server, &mut value);
         }
         DecodedValue::NotAnObject => {
-            if let Ok(tree) = json::read(&pair.value) {
+            if let Ok(tree) = json::read(&pair.value)
+                && can_be_nested(&tree)
+            {
                 json::write(&tree, Style::Server, &mut value);
             }
         }

@@ -110,6 +110,22 @@ pub fn write(
     Ok(Size { keys: chosen.len(), bytes: length + checksum.len() as u64 })
 }
 
+/// Returns whether a database was written by [`write()`]. Every server stores a revision in the bucket `auth` when it
+/// starts, even without authentication.
+///
+/// # Errors
+/// The database is corrupt.
+pub fn is_subset(db: &Db) -> Result<bool, KeySpaceError> {
+    let buckets = db.walk().buckets()?;
+    let Some(auth) = buckets.iter().find(|bucket| bucket.name == b"auth") else { return Ok(false) };
+    let mut is_empty = true;
+    db.walk().elements::<KeySpaceError>(auth, &mut |_| {
+        is_empty = false;
+        Ok(())
+    })?;
+    Ok(is_empty)
+}
+
 /// Returns the checksum of the first bytes of a file.
 fn sha256(file: &File, length: u64) -> io::Result<Vec<u8>> {
     let (mut hash, mut buffer, mut offset) = (Context::new(&SHA256), Buffer::default(), 0);

@@ -22,6 +22,7 @@ pub use self::past::Past;
 pub use self::pinned::{Pinned, Selected};
 
 /// A source of range results.
+#[expect(clippy::large_enum_variant, reason = "a command has only a few sources")]
 pub enum Source<'c> {
     Cluster(&'c Cluster),
     File(OfflineDatabase),
@@ -53,7 +54,7 @@ impl<'c> Source<'c> {
     /// # Errors
     /// The revision is compacted or in the future, or the cluster does not respond.
     pub async fn pin(self, key: &[u8], revision: i64, serializable: bool) -> Result<Pinned<'c>> {
-        let (revision, cluster_id) = match &self {
+        let (revision, (cluster_id, member_id)) = match &self {
             Self::Cluster(cluster) => {
                 let (key, end) = (key.to_vec(), RangeEnd::Key);
                 let key = if key.is_empty() { b"\0".to_vec() } else { key };
@@ -62,17 +63,17 @@ impl<'c> Source<'c> {
                     Range { key, end, revision, serializable, keys_only, ..Range::default() };
                 let header = cluster.read(range).await?.message.header.unwrap_or_default();
                 let revision = if revision > 0 { revision } else { header.revision };
-                (revision, header.cluster_id)
+                (revision, (header.cluster_id, header.member_id))
             }
             Self::File(opened) => {
                 let revision = opened
                     .span()?
                     .resolve(revision)
                     .map_err(|err| err.map_message(|words| format!("etcdserver: {words}")))?;
-                (revision, opened.cluster()?)
+                (revision, opened.ids()?)
             }
         };
-        Ok(Pinned { source: self, revision, cluster_id, serializable })
+        Ok(Pinned { source: self, revision, cluster_id, member_id, serializable })
     }
 }
 

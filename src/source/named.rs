@@ -23,7 +23,10 @@ impl<'c> NamedSource<'c> {
     /// Creates a source that is read at its latest revision, with serializable reads, until another revision is set.
     #[must_use]
     pub fn new(name: String, source: Source<'c>) -> Self {
-        Self { name, pinned: Pinned { source, revision: 0, cluster_id: 0, serializable: true } }
+        Self {
+            name,
+            pinned: Pinned { source, revision: 0, cluster_id: 0, member_id: 0, serializable: true },
+        }
     }
 
     /// Returns the file, or `None` for a cluster.

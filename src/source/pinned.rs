@@ -2,6 +2,7 @@
 
 use super::{RangeResults, Source};
 use crate::error::Result;
+use crate::export::{Gap, Head};
 use crate::reply::Pair;
 use crate::request::{Range, RangeEnd};
 use crate::survey::selection::{Bounds, Selection};
@@ -12,6 +13,8 @@ pub struct Pinned<'c> {
     pub revision: i64,
     /// The ID of the cluster, or 0 if a file does not have it.
     pub cluster_id: u64,
+    /// The ID of the member, or 0 if a file does not have it.
+    pub member_id: u64,
     pub(super) serializable: bool,
 }
 
@@ -48,6 +51,25 @@ impl Pinned<'_> {
             Source::File(opened) => Ok(opened.has_history),
             Source::Cluster(_) => Ok(false),
         }
+    }
+
+    /// Returns the first line of an export of the selected keys. It is only as complete as the source.
+    ///
+    /// # Errors
+    /// The file is corrupt.
+    pub fn head(&self, selection: &Selection) -> Result<Head> {
+        let gap = match &self.source {
+            Source::File(opened) => opened.gap(selection)?,
+            Source::Cluster(_) => None,
+        };
+        let complete = match gap {
+            None => Some(true),
+            Some(Gap::Known(_)) => Some(false),
+            Some(Gap::Unknown) => None,
+        };
+        let Self { revision, cluster_id, member_id, .. } = *self;
+        let selection = selection.clone();
+        Ok(Head { revision, cluster_id, member_id, selection, complete, ..Head::default() })
     }
 
     /// Returns the TTL in seconds that a lease was granted with, or `None` if it does not exist.

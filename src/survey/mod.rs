@@ -5,6 +5,7 @@ pub mod content;
 pub mod differences;
 pub mod largest;
 pub mod levels;
+pub mod mismatch;
 pub mod objects;
 pub mod patch;
 pub mod plan;

@@ -20,6 +20,10 @@ pub enum Action {
     Conflict,
     /// The key is attached to a lease, and is left out.
     Skip,
+    /// The key is not among the new ones, but is attached to a lease, whose holder decides when it ends.
+    Keep,
+    /// The key with its value exceeds the size limit of requests, and is left out.
+    Oversized,
     /// The key already has the value.
     Unchanged,
 }
@@ -32,6 +36,8 @@ pub struct Step {
     pub old: Option<Pair>,
     /// The pair to write.
     pub new: Option<Pair>,
+    /// How the values of a conflict differ, once they have been decoded.
+    pub difference: Option<String>,
 }
 
 /// The number of keys and bytes of an action.
@@ -50,7 +56,12 @@ pub struct Total {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
     pub totals: BTreeMap<Action, Total>,
+    /// The first keys with a conflict, and how their values differ.
+    pub differences: Vec<(Bytes, String)>,
 }
+
+/// Number of conflicts that are described.
+const MAX_DIFFERENCES: usize = 100;
 
 /// Number of keys that are named in an error.
 pub const MAX_NAMED: usize = 10;
@@ -65,6 +76,8 @@ impl Action {
             Self::Delete => "delete",
             Self::Conflict => "conflict",
             Self::Skip => "skip",
+            Self::Keep => "keep",
+            Self::Oversized => "oversized",
             Self::Unchanged => "unchanged",
         }
     }
@@ -87,7 +100,14 @@ impl Step {
             Some(_) if overwrite => Action::Overwrite,
             Some(_) => Action::Conflict,
         };
-        Self { action, old, new: Some(new) }
+        Self { action, old, new: Some(new), difference: None }
+    }
+
+    /// Returns the step for a pair that exists, but is not among the new ones.
+    #[must_use]
+    pub fn surplus(old: Pair) -> Self {
+        let action = if old.lease == 0 { Action::Delete } else { Action::Keep };
+        Self { action, old: Some(old), new: None, difference: None }
     }
 
     /// Returns the key.
@@ -106,7 +126,7 @@ impl Step {
             ..pair.clone()
         };
         let (old, new) = (self.old.as_ref().map(detached), self.new.as_ref().map(detached));
-        Self { action: self.action, old, new }
+        Self { action: self.action, old, new, difference: self.difference.clone() }
     }
 
     /// Returns the size in memory, in bytes.
@@ -139,6 +159,11 @@ impl Plan {
                 }
             }
         }
+        if let Some(how) = &step.difference
+            && self.differences.len() < MAX_DIFFERENCES
+        {
+            self.differences.push((Bytes::copy_from_slice(&key), how.clone()));
+        }
         if total.first.len() < MAX_NAMED {
             total.first.push(Bytes::copy_from_slice(&key));
         }
@@ -169,6 +194,7 @@ impl Plan {
 pub struct Batches {
     /// Maximum number of keys in a transaction.
     max_keys: usize,
+    max_bytes: usize,
     keys: usize,
     bytes: usize,
     /// Number of transactions so far.
@@ -183,12 +209,18 @@ impl Batches {
     /// Starts with an empty transaction.
     #[must_use]
     pub fn new(max_keys: usize) -> Self {
-        Self { max_keys, keys: 0, bytes: 0, count: 0 }
+        Self { max_keys, max_bytes: MAX_BATCH_BYTES, keys: 0, bytes: 0, count: 0 }
+    }
+
+    /// Divides only by the number of keys.
+    #[must_use]
+    pub fn of_any_size(self) -> Self {
+        Self { max_bytes: usize::MAX, ..self }
     }
 
     /// Adds a write of these bytes. Returns whether it begins a transaction.
     pub fn add(&mut self, bytes: usize) -> bool {
-        let is_full = self.keys >= self.max_keys || self.bytes + bytes > MAX_BATCH_BYTES;
+        let is_full = self.keys >= self.max_keys || self.bytes + bytes > self.max_bytes;
         let begins = self.count == 0 || is_full;
         if begins {
             (self.keys, self.bytes) = (0, 0);

@@ -3,13 +3,15 @@
 use crate::kube::place::Place;
 use crate::request::{RangeEnd, after_prefix};
 
-/// The keys of a range, except those with an excluded prefix. Optionally only those of a Kubernetes namespace.
+/// The keys of a range, except the excluded ones. Optionally only those of a Kubernetes namespace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Selection {
     /// The prefix, or else the first key of the range.
     pub key: Vec<u8>,
     pub end: RangeEnd,
+    /// Prefixes to leave out.
     pub exclude: Vec<Vec<u8>>,
+    pub exclude_keys: Vec<Vec<u8>>,
     pub namespace: Option<String>,
     /// The API server's `--etcd-prefix`, if it is not a usual one.
     pub etcd_prefix: Option<String>,
@@ -24,6 +26,7 @@ impl Default for Selection {
             key: Vec::new(),
             end: RangeEnd::Prefix,
             exclude: Vec::new(),
+            exclude_keys: Vec::new(),
             namespace: None,
             etcd_prefix: None,
         }
@@ -46,13 +49,17 @@ impl Selection {
         };
         in_range
             && !self.exclude.iter().any(|prefix| key.starts_with(prefix))
+            && !self.exclude_keys.iter().any(|excluded| key == excluded)
             && self.namespace.as_deref().is_none_or(in_namespace)
     }
 
     /// Returns whether all keys with the prefix are selected.
     #[must_use]
     pub fn is_prefix(&self) -> bool {
-        self.end == RangeEnd::Prefix && self.exclude.is_empty() && self.namespace.is_none()
+        self.end == RangeEnd::Prefix
+            && self.exclude.is_empty()
+            && self.exclude_keys.is_empty()
+            && self.namespace.is_none()
     }
 
     /// Returns the common prefix of all keys in the range.
@@ -67,12 +74,14 @@ impl Selection {
     /// Returns the parts of the range without the excluded ones, in order. They contain the keys of all namespaces.
     #[must_use]
     pub fn ranges(&self) -> Vec<Bounds> {
-        let mut exclude: Vec<&Vec<u8>> = self.exclude.iter().collect();
+        let prefixes = self.exclude.iter().map(|prefix| (first(prefix), after_prefix(prefix)));
+        let keys = self.exclude_keys.iter().filter(|key| !key.is_empty());
+        let keys = keys.map(|key| (key.clone(), [key, &b"\0"[..]].concat()));
+        let mut exclude: Vec<Bounds> = prefixes.chain(keys).collect();
         exclude.sort();
         let (mut from, end) = self.bounds();
         let mut ranges = Vec::new();
-        for prefix in exclude {
-            let (start, after) = (first(prefix), after_prefix(prefix));
+        for (start, after) in exclude {
             if !is_before(&start, &end) {
                 break;
             }
@@ -90,9 +99,30 @@ impl Selection {
         ranges.push((from, end));
         ranges
     }
-}
 
-impl Selection {
+    /// Returns whether the ranges of `other` contain all keys that can be selected.
+    #[must_use]
+    pub fn is_within(&self, other: &Self) -> bool {
+        let outer = other.ranges();
+        let is_contained = |(from, end): &Bounds| {
+            let ends_by = |last: &[u8]| last == NO_END || (end != NO_END && end.as_slice() <= last);
+            outer.iter().any(|(first, last)| first <= from && ends_by(last))
+        };
+        self.ranges().iter().all(is_contained)
+    }
+
+    /// Returns whether only objects of a namespace can be selected.
+    #[must_use]
+    pub fn is_in_namespace(&self, namespace: &str, etcd_prefix: Option<&str>) -> bool {
+        if self.namespace.as_deref() == Some(namespace)
+            && self.etcd_prefix.as_deref() == etcd_prefix
+        {
+            return true;
+        }
+        let any_key = [self.prefix(), b"name"].concat();
+        Place::of(&any_key, etcd_prefix).is_some_and(|place| place.namespace == Some(namespace))
+    }
+
     /// Returns the first key of the range, and the first after it.
     fn bounds(&self) -> Bounds {
         let end = match &self.end {
@@ -134,7 +164,9 @@ mod tests {
                 [b'b', ..] => RangeEnd::Open,
                 end => RangeEnd::Below(end.to_vec()),
             };
-            let selection = Selection { key: word(2), end, exclude, ..Selection::default() };
+            let exclude_keys = vec![word(2), word(3)];
+            let selection =
+                Selection { key: word(2), end, exclude, exclude_keys, ..Selection::default() };
             let ranges = selection.ranges();
             for key in (0..40).map(|_| word(5)).filter(|key| !key.is_empty()) {
                 let within =

@@ -244,6 +244,11 @@ fn the_guide_to_history_works() {
     run_page("history-and-undo.md");
 }
 
+#[test]
+fn the_guide_to_exports_works() {
+    run_page("exports.md");
+}
+
 /// One of three members has a changed value.
 #[test]
 fn the_guide_to_comparing_works() {

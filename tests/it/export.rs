@@ -56,7 +56,7 @@ fn export_contains_the_same_pairs_as_a_snapshot() {
         let lines: Vec<&str> = export.lines().collect();
         let [first, pairs @ .., last] = lines.as_slice() else { panic!("{export}") };
         assert!(
-            first.starts_with("{\"etcdctl_export\":1,\"revision\":9,\"cluster_id\":"),
+            first.starts_with("{\"etcdctl_export\":2,\"revision\":9,\"cluster_id\":"),
             "{first}"
         );
         assert!(last.starts_with("{\"keys\":7,\"sha256\":\""), "{last}");
@@ -148,18 +148,23 @@ fn a_killed_export_leaves_no_file_under_its_name() {
         for index in 0..200 {
             etcd.put(format!("k/{index}").as_bytes(), &vec![b'v'; 100_000]);
         }
+        let part = || {
+            let entries = fs::read_dir(folder.path()).expect("could not read a directory");
+            let mut paths = entries.flatten().map(|entry| entry.path());
+            paths.find(|path| path.extension().is_some_and(|extension| extension == "part"))
+        };
         for signal in [Signal::TERM, Signal::KILL] {
             let mut running =
                 Run::ours(line(etcd, "export -o all.jsonl")).inside(folder.path()).start();
-            let (part, begun) = (folder.path().join("all.jsonl.part"), Instant::now());
-            while !part.metadata().is_ok_and(|file| file.len() > 0) {
+            let begun = Instant::now();
+            while !part().is_some_and(|part| part.metadata().is_ok_and(|file| file.len() > 0)) {
                 assert!(begun.elapsed() < Duration::from_secs(20), "nothing was written");
                 sleep(Duration::from_millis(1));
             }
             kill_process(Pid::from_child(&running.child), signal).expect("could not send a signal");
             running.child.wait().expect("could not wait for a process");
             assert!(!folder.path().join("all.jsonl").exists());
-            assert_eq!(part.exists(), signal == Signal::KILL);
+            assert_eq!(part().is_some(), signal == Signal::KILL);
         }
         run_in(&folder, etcd, "export -o all.jsonl").assert_succeeds();
         run_in(&folder, etcd, "diff --snapshot all.jsonl").assert_prints("");

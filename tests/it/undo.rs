@@ -57,8 +57,13 @@ fn a_deleted_prefix_is_restored_after_further_writes() {
         run_at(etcd, "undo config/ --prefix").assert_fails(128, "a key range needs --to-rev");
         run_at(etcd, "undo config/ --prefix --to-rev 201 --yes")
             .assert_prints("create\t200\t200\n");
-        run_at(etcd, "undo config/ --prefix --to-rev 201 --delete --yes --backup-to /dev/null/x")
-            .assert_fails(1, "open /dev/null/x.part: not a directory");
+        let file = tempfile::NamedTempFile::new().expect("could not create a file");
+        let backup = format!("{}/x", file.path().display());
+        run_at(
+            etcd,
+            &format!("undo config/ --prefix --to-rev 201 --delete --yes --backup-to {backup}"),
+        )
+        .assert_fails(1, &format!("open {backup}.part: not a directory"));
         run_at(etcd, "undo config/ --prefix --to-rev 201 --delete --yes")
             .assert_prints("delete\t1\t1\nunchanged\t200\t200\n");
         run_at(etcd, "get config/ --prefix").assert_prints(&before);
@@ -78,8 +83,8 @@ fn a_key_is_attached_to_its_lease_if_that_still_exists() {
         run_at(etcd, "lease revoke 4d").assert_succeeds();
         // A key that is left alone is named, and the exit status is 1, because the plan was not completed.
         let plan = run_at(etcd, "undo a --dry-run");
-        assert_eq!((plan.status, plan.text().as_str()), (0, "skip\t3\t4\t1\tput at 5\ta\n"));
-        assert_eq!(plan.said(), "warning: 1 of 1 key not written: its lease has expired\n");
+        assert_eq!((plan.status, plan.text().as_str()), (1, "skip\t3\t4\t1\tput at 5\ta\n"));
+        plan.assert_fails(1, "1 of 1 key not written: its lease has expired");
         let outcome = run_at(etcd, "undo a --yes");
         outcome.assert_fails(1, "1 of 1 key not written: its lease has expired");
         assert!(outcome.said().starts_with("\"a\"\n"), "{outcome}");

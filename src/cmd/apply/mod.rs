@@ -5,6 +5,7 @@
 
 mod report;
 mod steps;
+mod verdict;
 mod write;
 
 use std::path::PathBuf;
@@ -16,19 +17,20 @@ use self::steps::{Kept, Steps};
 use self::write::write;
 use crate::arg;
 use crate::cluster::Cluster;
-use crate::cluster::batch::Written;
+use crate::cluster::batch::{RequestLimit, Written, request_bytes};
 use crate::cmd::values::Values;
 use crate::context::Context;
-use crate::error::{Error, Result};
-use crate::go::quote::quote;
+use crate::error::{Error, Exit, Result};
 use crate::kube::encryption::Keys;
 use crate::operate::confirm;
 use crate::output::{Output, warn};
 use crate::request::{Range, RangeEnd};
 use crate::source::{Pinned, Source};
+use crate::survey::mismatch;
 use crate::survey::objects::{Objects, count};
-use crate::survey::plan::{Action, Batches, MAX_NAMED, Plan, Step};
+use crate::survey::plan::{Action, Batches, Plan, Step};
 use crate::survey::selection::Selection;
+use crate::terminal::SignalListener;
 
 /// How keys are written.
 #[derive(Debug, clap::Args)]
@@ -40,9 +42,11 @@ pub struct Flags {
     #[arg(long)]
     yes: bool,
     /// Export the keys to FILE before they are changed
+    ///
+    /// An earlier FILE is kept under a dated name. With DIR/, each backup gets a dated name in DIR.
     #[arg(long, value_name = "FILE", value_parser = arg::path())]
-    backup_to: Option<PathBuf>,
-    /// Only if a single transaction suffices
+    pub backup_to: Option<PathBuf>,
+    /// Write all keys in one transaction, or none
     #[arg(long)]
     atomic: bool,
     /// Maximum number of keys in a transaction
@@ -84,6 +88,7 @@ pub struct Job<'a> {
     pub input: Pinned<'a>,
     pub selection: Selection,
     pub cluster: &'a Cluster,
+    pub limit: RequestLimit<'a>,
     /// The selected keys of the cluster: those of the input, unless their prefix changes.
     pub target_selection: Selection,
     /// The revision of the cluster that the keys are compared with, or 0 for the latest. No later change is overwritten.
@@ -114,38 +119,65 @@ impl Job<'_> {
         self.selection.end == RangeEnd::Key
     }
 
-    /// Returns the error about keys that should be written, but whose lease is gone.
-    fn without_lease(&self, plan: &Plan) -> Option<Error> {
-        let (left, first) = (plan.keys(Action::Skip), plan.first(Action::Skip));
-        let hint = match self.leases {
-            _ if left == 0 => return None,
-            LeasePolicy::Skip | LeasePolicy::Detach => return None,
-            LeasePolicy::Grant => "pass --leases detach to write them without a lease".to_owned(),
-            LeasePolicy::Keep => format!(
-                "write a value without a lease: etcdctl get KEY --rev {} -w raw | etcdctl put KEY",
-                self.input.revision
-            ),
-        };
-        let all: u64 = plan.totals.values().map(|total| total.keys).sum();
-        let words =
-            format!("{left} of {} not written: {}", count(all, "key"), self.leases.reason());
-        Some(name(Error::failure(words).hint(hint), first, left))
+    fn is_from_file(&self) -> bool {
+        matches!(self.input.source, Source::File(_))
     }
 
     /// Returns a key that the user may read if the job can be done.
+    ///
+    /// # Errors
+    /// A file has no selected key. It is probably the wrong file or a misspelled selection, and no reason to delete.
     async fn first_key(&self) -> Result<Vec<u8>> {
         let mut pairs = Vec::new();
         let range = Range { keys_only: true, names_only: true, ..Range::default() };
         self.input.select(&self.selection, range).next(&mut pairs).await?;
-        let first = pairs.first().map(|pair| self.target_key(&pair.key).to_vec());
-        Ok(first.unwrap_or_else(|| self.target_selection.key.clone()))
+        match pairs.first() {
+            Some(pair) => Ok(self.target_key(&pair.key).to_vec()),
+            None if self.is_from_file() => Err(verdict::empty_selection(self)),
+            None => Ok(self.target_selection.key.clone()),
+        }
     }
+
+    /// Returns how to continue after a failure.
+    fn how_to_continue(&self) -> String {
+        if self.target_revision == 0 {
+            return "run the same command again to continue".to_owned();
+        }
+        // The same command would undo its own write.
+        format!("run the command again with --to-rev {} --delete", self.input.revision)
+    }
+
+    /// Says how far the job came, and ends the program by the signal that was received.
+    fn interrupted(&self, progress: &str, listener: SignalListener, signal: i32) -> Error {
+        warn(&format!("interrupted: {progress}; {}", self.how_to_continue()));
+        listener.terminate(signal);
+        Error::new(Exit::Interrupted, "interrupted")
+    }
+}
+
+impl Flags {
+    /// Returns how writes are divided into transactions.
+    fn batches(&self) -> Batches {
+        let batches =
+            Batches::new(if self.max_txn_ops == 0 { usize::MAX } else { self.max_txn_ops });
+        if self.atomic { batches.of_any_size() } else { batches }
+    }
+}
+
+/// The result of comparing the input with the cluster.
+struct Planned {
+    plan: Plan,
+    kept: Kept,
+    transactions: u64,
+    /// The size of all transactions.
+    bytes: usize,
+    objects: Objects,
 }
 
 /// Shows the plan, asks for a confirmation, and writes the keys.
 ///
 /// # Errors
-/// The plan has conflicts or is not confirmed; a request fails; keys were changed meanwhile.
+/// The plan is not confirmed; a request fails; keys were changed meanwhile; see [`verdict::check`].
 pub async fn run(job: &Job<'_>, flags: &Flags, out: &mut Output, cx: &Context) -> Result<()> {
     let key = job.first_key().await?;
     let target = Source::Cluster(job.cluster).pin(&key, job.target_revision, false).await?;
@@ -155,16 +187,71 @@ pub async fn run(job: &Job<'_>, flags: &Flags, out: &mut Output, cx: &Context) -
         job.name
     )]);
     let mut report = Report::begin(job, &target, out)?;
-    let most = if flags.max_txn_ops == 0 { usize::MAX } else { flags.max_txn_ops };
-    let (mut plan, mut batches) = (Plan::default(), Batches::new(most));
+    // A listener would ignore signals while rows wait for a full pipe.
+    let listener = report.is_for_people().then(SignalListener::new);
+    let planning = Box::pin(plan(job, &target, flags, &mut report));
+    let planned = match listener {
+        None => planning.await?,
+        Some(mut listener) => tokio::select! {
+            biased;
+            signal = listener.wait() => return Err(job.interrupted("nothing was written", listener, signal)),
+            planned = planning => planned?,
+        },
+    };
+    report.plan(&planned.plan)?;
+    for problem in planned.objects.problems() {
+        warn(&format!("warning: {problem}"));
+    }
+    verdict::warn_about(job, &planned.plan);
+    let mut written = Written::default();
+    let done = Box::pin(async {
+        if flags.atomic {
+            check_atomic(job, &planned).await?;
+        }
+        if flags.dry_run || planned.plan.writes() == 0 {
+            return Ok(());
+        }
+        if !flags.yes {
+            ask(&planned)?;
+        }
+        write(job, &target, &planned, flags, &mut written).await
+    })
+    .await;
+    let Written { keys, revision, .. } = written;
+    report.end(keys, revision)?;
+    done?;
+    cx.note(&[match (keys, flags.dry_run) {
+        (_, true) => "dry run: nothing was written".to_owned(),
+        (0, _) => "nothing to write".to_owned(),
+        (keys, _) => format!("{} written at revision {revision}", count(keys, "key")),
+    }]);
+    verdict::check(job, &planned.plan)
+}
+
+/// Compares all keys, and reports each step.
+async fn plan(
+    job: &Job<'_>,
+    target: &Pinned<'_>,
+    flags: &Flags,
+    report: &mut Report<'_>,
+) -> Result<Planned> {
+    let (mut plan, mut batches, mut bytes) = (Plan::default(), flags.batches(), 0);
     let etcd_prefix = job.selection.etcd_prefix.clone();
     let mut objects = Objects::new(etcd_prefix.clone());
     let mut values = Values::with_keys(job.keys.clone());
-    let (mut all, mut steps, mut kept) = (Steps::new(job, &target), Vec::new(), Kept::default());
+    let (mut all, mut steps, mut kept) = (Steps::new(job, target), Vec::new(), Kept::default());
     while all.next(&mut steps).await? {
-        for step in &steps {
+        for step in &mut steps {
+            if let (Action::Conflict, Some(old), Some(new)) = (step.action, &step.old, &step.new) {
+                step.difference =
+                    mismatch::describe(&values.open(old).await, &values.open(new).await);
+                if step.difference.is_none() {
+                    step.action = Action::Unchanged;
+                }
+            }
             plan.add(step, etcd_prefix.as_deref());
             if step.action.writes() {
+                bytes += size(step);
                 batches.add(size(step));
                 kept.add(step);
             }
@@ -176,38 +263,8 @@ pub async fn run(job: &Job<'_>, flags: &Flags, out: &mut Output, cx: &Context) -
         report.steps(&steps)?;
     }
     // Without permission to read other objects, there are no warnings about them.
-    let _ = check_dependencies(&mut objects, &mut values, &target, job.cluster).await;
-    report.plan(&plan)?;
-    for problem in objects.problems() {
-        warn(&format!("warning: {problem}"));
-    }
-    let written = if flags.dry_run {
-        Ok(Written::default())
-    } else {
-        match check(&plan, batches, flags) {
-            Ok(false) => Ok(Written::default()),
-            Ok(true) => {
-                Box::pin(write(job, &target, (&plan, &kept), most, flags.backup_to.as_deref()))
-                    .await
-            }
-            Err(err) => Err(err),
-        }
-    };
-    let (keys, revision) =
-        written.as_ref().map_or((0, 0), |written| (written.keys, written.revision));
-    report.end(keys, revision)?;
-    written?;
-    cx.note(&[match (keys, flags.dry_run) {
-        (_, true) => "dry run: nothing was written".to_owned(),
-        (0, _) => "nothing to write".to_owned(),
-        (keys, _) => format!("{} written at revision {revision}", count(keys, "key")),
-    }]);
-    match job.without_lease(&plan) {
-        Some(error) if flags.dry_run => warn(&format!("warning: {error}")),
-        Some(error) => return Err(error),
-        None => {}
-    }
-    Ok(())
+    let _ = check_dependencies(&mut objects, &mut values, target, job.cluster).await;
+    Ok(Planned { plan, kept, transactions: batches.count, bytes, objects })
 }
 
 /// Compares written objects with those of the cluster that they depend on, or that have the same addresses.
@@ -240,28 +297,22 @@ async fn check_dependencies(
     Ok(())
 }
 
-/// Checks whether a plan may be written, and asks for a confirmation. Returns false if there is nothing to write.
-fn check(plan: &Plan, batches: Batches, flags: &Flags) -> Result<bool> {
-    let conflicts = plan.keys(Action::Conflict);
-    if conflicts > 0 {
-        let all: u64 = plan.totals.values().map(|total| total.keys).sum();
-        let words =
-            format!("{conflicts} of {} have other values: nothing was written", count(all, "key"));
-        let error = Error::failure(words).hint("compare them with diff, or pass --overwrite");
-        return Err(name(error, plan.first(Action::Conflict), conflicts));
-    }
-    if plan.writes() == 0 {
-        return Ok(false);
-    }
-    let transactions = count(batches.count, "transaction");
-    if flags.atomic && batches.count > 1 {
-        let words = format!("this needs {transactions}: nothing was written (--atomic)");
-        return Err(Error::failure(words)
-            .hint("raise --max-txn-ops, if the servers have a higher limit than 128"));
-    }
-    if flags.yes {
-        return Ok(true);
-    }
+/// Checks that a single transaction does all that was requested.
+async fn check_atomic(job: &Job<'_>, planned: &Planned) -> Result<()> {
+    let checked = if planned.transactions > 1 {
+        Err(Error::failure(format!("this needs {}", count(planned.transactions, "transaction")))
+            .hint("raise --max-txn-ops, if the servers have a higher limit than 128"))
+    } else if job.limit.permits(planned.bytes).await {
+        verdict::check(job, &planned.plan)
+    } else {
+        Err(Error::failure("the transaction is larger than the request limit")
+            .hint("raise --max-request-bytes of the servers and of this client"))
+    };
+    checked.map_err(|err| err.map_message(|why| format!("{why}: nothing was written (--atomic)")))
+}
+
+/// Asks for a confirmation.
+fn ask(Planned { plan, transactions, .. }: &Planned) -> Result<()> {
     if !confirm::is_possible() {
         return Err(Error::failure("nothing was written").hint("pass --yes to write the keys"));
     }
@@ -272,21 +323,11 @@ fn check(plan: &Plan, batches: Batches, flags: &Flags) -> Result<bool> {
         (keys, writes) if keys == writes => format!("Delete {deleted}"),
         _ => format!("Write {written} and delete {deleted}"),
     };
-    confirm::ask(&format!("{question} in {transactions}?"))
-        .map_err(|err| err.map_message(|_| "nothing was written".to_owned()))?;
-    Ok(true)
+    confirm::ask(&format!("{question} in {}?", count(*transactions, "transaction")))
+        .map_err(|err| err.map_message(|_| "nothing was written".to_owned()))
 }
 
 /// Returns the bytes of a write in a transaction.
 fn size(step: &Step) -> usize {
-    step.key().len() + step.new.as_ref().map_or(0, |pair| pair.value.len())
-}
-
-/// Adds the names of some keys to an error.
-fn name(error: Error, keys: &[Bytes], all: u64) -> Error {
-    let error = keys.iter().take(MAX_NAMED).fold(error, |error, key| error.caused_by(quote(key)));
-    match all.saturating_sub(MAX_NAMED as u64) {
-        0 => error,
-        more => error.caused_by(format!("and {}", count(more, "more key"))),
-    }
+    request_bytes(&step.key(), step.new.as_ref().map_or(&[], |pair| &pair.value))
 }

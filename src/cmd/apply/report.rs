@@ -66,7 +66,8 @@ impl<'o> Report<'o> {
         self.list.as_mut().map_or(Ok(()), |list| list.items(&items))
     }
 
-    fn is_for_people(&self) -> bool {
+    /// Returns whether totals are printed instead of each key.
+    pub fn is_for_people(&self) -> bool {
         matches!(self.format, Format::Simple | Format::Table)
     }
 
@@ -109,7 +110,7 @@ impl<'o> Report<'o> {
         list.end(&end)
     }
 
-    fn item(&self, Step { action, old, new }: &Step) -> Item {
+    fn item(&self, Step { action, old, new, difference }: &Step) -> Item {
         let key = new.as_ref().or(old.as_ref()).map(|pair| pair.key.clone()).unwrap_or_default();
         let mut fields =
             vec![("action", Value::from(action.name())), ("key", Value::Bytes(key.clone()))];
@@ -125,9 +126,12 @@ impl<'o> Report<'o> {
         let reason = match action {
             Action::Conflict => Some("it has another value"),
             Action::Skip => Some(self.leases.reason()),
+            Action::Keep => Some("attached to a lease"),
+            Action::Oversized => Some("larger than the request limit"),
             _ => None,
         };
         fields.extend(reason.map(|reason| ("reason", Value::from(reason))));
+        fields.extend(difference.as_deref().map(|how| ("difference", Value::from(how))));
         let latest = match (old, self.deleted_at) {
             (Some(old), _) => Cell::Text(format!("put at {}", old.mod_revision)),
             (None, Some(revision)) => Cell::Text(format!("delete at {revision}")),

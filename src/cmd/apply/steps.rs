@@ -4,7 +4,7 @@ use std::collections::{HashMap, VecDeque};
 
 use bytes::Bytes;
 
-use super::{Job, LeasePolicy};
+use super::{Job, LeasePolicy, size};
 use crate::cluster::level::join_all;
 use crate::error::Result;
 use crate::reply::Pair;
@@ -93,7 +93,7 @@ impl<'j> Steps<'j> {
         }
         let groups: Vec<&[Bytes]> = keys.chunks(READ_KEYS).collect();
         for old in self.read(&groups).await?.into_iter().flatten() {
-            steps.push(Step { action: Action::Delete, old: Some(old), new: None });
+            steps.push(Step::surplus(old));
         }
         Ok(true)
     }
@@ -121,7 +121,11 @@ impl<'j> Steps<'j> {
                 }
                 LeasePolicy::Grant | LeasePolicy::Keep => self.ttl(pair.lease).await?.is_some(),
             };
-            steps.push(Step::new(pair, old, self.job.overwrite, leased));
+            let mut step = Step::new(pair, old, self.job.overwrite, leased);
+            if step.action.writes() && !self.job.limit.permits(size(&step)).await {
+                step.action = Action::Oversized;
+            }
+            steps.push(step);
         }
         Ok(())
     }

@@ -3,76 +3,93 @@
 use std::collections::HashMap;
 use std::path::Path;
 
-use super::steps::{IN_FLIGHT, Kept, Steps};
-use super::{Job, LeasePolicy, name, size};
+use super::steps::{IN_FLIGHT, Steps};
+use super::{Flags, Job, LeasePolicy, Planned, size, verdict};
 use crate::cluster::batch::{Change, Written};
 use crate::cluster::level::join_all;
-use crate::cmd::{export, run_until_signal};
+use crate::cmd::{export, run_writing};
 use crate::error::{Error, Result};
 use crate::export::{Export, Head};
 use crate::source::Pinned;
 use crate::survey::objects::count;
-use crate::survey::plan::{Batches, Plan, Step};
+use crate::survey::plan::{Action, Batches, Step};
+use crate::terminal::SignalListener;
 
-/// Writes the keys of a plan. Before that, exports those that are overwritten or deleted.
+/// Writes the keys of a plan, and counts them in `written`. Before that, exports those that are overwritten or deleted.
 ///
 /// # Errors
-/// A request fails; keys were changed meanwhile.
+/// A request fails; keys were changed meanwhile or are too large.
 pub async fn write(
     job: &Job<'_>,
     target: &Pinned<'_>,
-    (plan, kept): (&Plan, &Kept),
-    most: usize,
-    backup: Option<&Path>,
-) -> Result<Written> {
-    let (mut all, mut steps) = (Steps::planned(job, target, kept), Vec::new());
-    let mut writer = Writer {
-        job,
-        leases: HashMap::new(),
-        full: Vec::new(),
-        open: Vec::new(),
-        written: Written::default(),
+    planned: &Planned,
+    flags: &Flags,
+    written: &mut Written,
+) -> Result<()> {
+    let steps = || Steps::planned(job, target, &planned.kept);
+    let (leases, full, open) = Default::default();
+    let writer = Writer { job, atomic: flags.atomic, leases, full, open, written };
+    if let Some(path) = &flags.backup_to {
+        let done = run_writing(path, Box::pin(back_up(job, steps(), target, path))).await;
+        done.map_err(|err| of_plan(err).caused_by("nothing was written"))?;
+    }
+    let work = Box::pin(writer.write_all(steps(), flags.batches()));
+    let total = count(planned.plan.writes(), "key");
+    // Transactions without a response may have been applied.
+    let at_least = |keys| format!("at least {keys} of {total} were written");
+    let mut listener = SignalListener::new();
+    let done = tokio::select! {
+        biased;
+        signal = listener.wait() => return Err(job.interrupted(&at_least(written.keys), listener, signal)),
+        done = work => done,
     };
-    let mut batches = Batches::new(most);
-    let done = async {
-        if let Some(path) = backup {
-            let all = Steps::planned(job, target, kept);
-            run_until_signal(Box::pin(back_up(all, target, path))).await?;
-        }
-        while all.next(&mut steps).await? {
-            for step in steps.drain(..).filter(|step| step.action.writes()) {
-                if batches.add(size(&step)) {
-                    writer.close().await?;
-                }
-                writer.add(step, &mut all).await?;
-            }
-        }
-        writer.close().await?;
-        writer.send().await
-    };
-    let done = done.await;
-    let Written { keys, conflicts, .. } = &writer.written;
-    let total = count(plan.writes(), "key");
-    if let Err(err) = done {
-        let is_compacted = err.message().ends_with("required revision has been compacted");
-        let error = err.map_message(|words| {
-            if is_compacted { "the plan is too old".to_owned() } else { words.to_owned() }
-        });
-        let error = error.caused_by(format!("{keys} of {total} were written"));
-        return Err(error.hint("run the command again: keys that were written are left alone"));
+    let Written { keys, conflicts, oversized, .. } = &*written;
+    if let Err(error) = done.map_err(of_plan) {
+        let progress = if error.is_transient() {
+            at_least(*keys)
+        } else {
+            format!("{keys} of {total} were written")
+        };
+        let remedy = error.hint_text().map(|hint| format!("{hint}; then ")).unwrap_or_default();
+        return Err(error.caused_by(progress).hint(remedy + &job.how_to_continue()));
     }
     if !conflicts.is_empty() {
         let changed = conflicts.len() as u64;
-        let words = format!("{changed} of {total} were changed meanwhile, and were not written");
-        return Err(name(Error::failure(words).hint("run the command again"), conflicts, changed));
+        let result = if flags.atomic && *keys == 0 {
+            ": nothing was written (--atomic)"
+        } else {
+            ", and were not written"
+        };
+        let error = Error::failure(format!("{changed} of {total} were changed meanwhile{result}"));
+        return Err(verdict::name(error.hint("run the command again"), conflicts, changed));
     }
-    Ok(writer.written)
+    if !oversized.is_empty() {
+        let first = [planned.plan.first(Action::Oversized), oversized].concat();
+        return Err(verdict::oversized(
+            &first,
+            planned.plan.keys(Action::Oversized) + oversized.len() as u64,
+        ));
+    }
+    Ok(())
+}
+
+/// Explains an error of reading at the revision of the plan, which the user has not chosen.
+fn of_plan(error: Error) -> Error {
+    if !error.message().ends_with("required revision has been compacted") {
+        return error;
+    }
+    Error::failure("the plan is too old").caused_by("its revision has been compacted")
 }
 
 /// Exports the keys that are overwritten or deleted.
-async fn back_up(mut all: Steps<'_>, target: &Pinned<'_>, path: &Path) -> Result<()> {
-    let Pinned { revision, cluster_id, .. } = *target;
-    let mut export = Export::to_file(path, &Head { revision, cluster_id, ..Head::default() })?;
+async fn back_up(
+    job: &Job<'_>,
+    mut all: Steps<'_>,
+    target: &Pinned<'_>,
+    path: &Path,
+) -> Result<()> {
+    let head = Head { complete: Some(false), ..target.head(&job.target_selection)? };
+    let mut export = Export::to_backup(path, &head)?;
     let mut steps = Vec::new();
     while all.next(&mut steps).await? {
         let written = steps.iter().filter(|step| step.action.writes());
@@ -87,16 +104,31 @@ async fn back_up(mut all: Steps<'_>, target: &Pinned<'_>, path: &Path) -> Result
 /// Sends the transactions.
 struct Writer<'j> {
     job: &'j Job<'j>,
+    atomic: bool,
     /// The granted leases, by the ID in the input.
     leases: HashMap<i64, i64>,
     /// Transactions that are complete.
     full: Vec<Vec<Change>>,
     /// The next transaction.
     open: Vec<Change>,
-    written: Written,
+    written: &'j mut Written,
 }
 
 impl Writer<'_> {
+    async fn write_all(mut self, mut all: Steps<'_>, mut batches: Batches) -> Result<()> {
+        let mut steps = Vec::new();
+        while all.next(&mut steps).await? {
+            for step in steps.drain(..).filter(|step| step.action.writes()) {
+                if batches.add(size(&step)) {
+                    self.close().await?;
+                }
+                self.add(step, &mut all).await?;
+            }
+        }
+        self.close().await?;
+        self.send().await
+    }
+
     async fn add(&mut self, step: Step, steps: &mut Steps<'_>) -> Result<()> {
         let revision = step.old.as_ref().map_or(0, |old| old.mod_revision);
         let (key, mut new) = (step.key(), step.new.map(|pair| (pair.value, pair.lease)));
@@ -135,10 +167,10 @@ impl Writer<'_> {
     }
 
     async fn send(&mut self) -> Result<()> {
-        let cluster = self.job.cluster;
+        let (cluster, atomic) = (self.job.cluster, self.atomic);
         let write = |changes| async move {
             let mut written = Written::default();
-            let done = cluster.write_unchanged(changes, &mut written).await;
+            let done = cluster.write_unchanged(changes, atomic, &mut written).await;
             (written, done)
         };
         let writes = self.full.drain(..).map(write).collect();
@@ -147,6 +179,7 @@ impl Writer<'_> {
             self.written.keys += written.keys;
             self.written.revision = self.written.revision.max(written.revision);
             self.written.conflicts.extend(written.conflicts);
+            self.written.oversized.extend(written.oversized);
             outcome = outcome.and(done);
         }
         outcome

@@ -61,7 +61,7 @@ pub fn value_source(flag: &Arg, line: &Line) -> Option<Source> {
     let has_history = ["history", "diff", "undo"].contains(&line.path.first()?.as_str());
     match flag.get_long()? {
         "namespace" => Some(Source::Namespaces),
-        "exclude" => Some(Source::Keys),
+        "exclude" | "exclude-key" => Some(Source::Keys),
         "prefix" if !grammar::is_bool(flag) => Some(Source::Keys),
         "dest-prefix" if line.path == ["import"] => Some(Source::ClusterKeys),
         "rev" | "to-rev" if has_history => {

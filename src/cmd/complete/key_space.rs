@@ -30,7 +30,7 @@ pub async fn names_in_file(path: &Path, typed: &[u8], until: Instant) -> Names {
 }
 
 fn read_names(path: &Path, mut prefix: Vec<u8>) -> Result<Names> {
-    let opened = OfflineDatabase::open(path, false)?;
+    let opened = OfflineDatabase::open(path)?;
     loop {
         let (key, end) = (prefix.clone(), RangeEnd::Prefix);
         let range = Range { key, end, keys_only: true, names_only: true, ..Range::default() };
@@ -106,7 +106,7 @@ pub async fn revisions(
 }
 
 fn read_revisions(path: &Path, request: &History) -> Result<Vec<(String, String)>> {
-    let opened = OfflineDatabase::open(path, false)?;
+    let opened = OfflineDatabase::open(path)?;
     let (mut past, mut revisions) = (opened.past(request)?, Vec::new());
     while let Some(version) = past.next_version()? {
         revisions.push(describe(&version));

@@ -62,7 +62,7 @@ pub fn forms(files: &[PathBuf], revisions: Option<Revisions>) -> Result<[Form; 2
 pub async fn open<'c>(forms: [Form; 2], key: &[u8], cx: &'c mut Context) -> Result<Ends<'c>> {
     let mut files = Vec::new();
     for (path, _) in &forms {
-        files.push(path.as_deref().map(|path| cx.file(path, false)).transpose()?);
+        files.push(path.as_deref().map(|path| cx.file(path)).transpose()?);
     }
     let cluster = if files.iter().all(Option::is_some) { None } else { Some(cx.cluster().await?) };
     let mut ends = Vec::new();

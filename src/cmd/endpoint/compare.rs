@@ -88,7 +88,7 @@ pub async fn members(all: bool, cx: &mut Context) -> Result<Vec<Member>> {
 /// A file cannot be read.
 pub fn files(paths: &[PathBuf], cx: &mut Context) -> Result<Vec<NamedSource<'static>>> {
     let open = |path: &PathBuf| {
-        let file = cx.file(path, false)?;
+        let file = cx.file(path)?;
         file.check_history()?;
         Ok(NamedSource::new(path.display().to_string(), Source::File(file)))
     };

@@ -98,7 +98,7 @@ A flag on the command line takes precedence over its environment variable, then 
             ("4", "Unknown format, sort order or consistency"),
             ("5", "The server ended a stream"),
             ("6", "The output could not be written"),
-            ("7", "A condition does not hold, such as that of put --if-absent; nothing was changed"),
+            ("7", "A condition does not hold, as in put --if-absent, or import left keys that differ"),
             ("124", "The --timeout was exceeded"),
             ("128", "Invalid arguments"),
             ("141", "Standard output was closed by its reader"),

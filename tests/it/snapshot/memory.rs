@@ -122,7 +122,7 @@ fn more_keys_than_fit_in_memory_are_sorted_in_one_pass_or_without_a_temporary_fi
     let path = folder.path().join("db");
     write_puts(&path, (0..COUNT).map(|number| (number + 2, key(number * 7 % COUNT), "")));
 
-    let opened = OfflineDatabase::open(&path, false).unwrap();
+    let opened = OfflineDatabase::open(&path).unwrap();
     let range = Range { end: RangeEnd::Prefix, names_only: true, ..Range::default() };
     let (mut results, mut pairs, mut count) = (opened.range(&range).unwrap(), Vec::new(), 0);
     while results.next(&mut pairs).unwrap() {

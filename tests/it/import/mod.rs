@@ -1,5 +1,11 @@
 //! `import`: restores keys from exports and snapshots, without overwriting what others have written.
 
+mod coverage;
+mod dumps;
+mod obstacles;
+mod repeated;
+mod shell;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::net::SocketAddr;
@@ -43,10 +49,10 @@ fn existing_keys_are_overwritten_or_deleted_only_with_a_flag() {
         };
         let dump = "{\"key\":\"/new\",\"value\":\"1\"}\n{\"key\":\"/other\",\"value\":\"1\"}\n{\"key\":\"/same\",\"value\":\"1\"}\n";
         write(&folder, "dump", dump.as_bytes());
-        let conflict = "1 of 3 keys have other values: nothing was written";
+        let conflict = "1 of 3 keys left alone: the cluster has another value";
         for (flags, error, left) in [
-            ("", conflict, "extra=3 other=2 same=1"),
-            ("--delete", conflict, "extra=3 other=2 same=1"),
+            ("", conflict, "extra=3 new=1 other=2 same=1"),
+            ("--delete", conflict, "new=1 other=2 same=1"),
             ("--overwrite", "", "extra=3 new=1 other=1 same=1"),
             ("--overwrite --delete", "", "new=1 other=1 same=1"),
             ("--exclude /o", "", "extra=3 new=1 other=2 same=1"),
@@ -54,10 +60,11 @@ fn existing_keys_are_overwritten_or_deleted_only_with_a_flag() {
         ] {
             reset();
             let before = pairs(etcd);
-            let text = format!("import dump --prefix / {flags}");
-            run_in(&folder, etcd, &format!("{text} --dry-run")).assert_succeeds();
+            let text = format!("import dump --prefix / --assume-complete {flags}");
+            let plan = run_in(&folder, etcd, &format!("{text} --dry-run"));
             assert_eq!(pairs(etcd), before, "{flags}");
             let outcome = run_in(&folder, etcd, &format!("{text} --yes"));
+            assert_eq!((plan.status, plan.text()), (outcome.status, outcome.text()), "{flags}");
             if error.is_empty() {
                 outcome.assert_succeeds();
             } else {
@@ -66,7 +73,7 @@ fn existing_keys_are_overwritten_or_deleted_only_with_a_flag() {
                 } else {
                     error.to_owned()
                 };
-                outcome.assert_fails(1, &error);
+                outcome.assert_fails(7, &error);
             }
             let shown = |(key, value): (String, String)| format!("{}={value}", &key[1..]);
             let now: Vec<_> = pairs(etcd).into_iter().map(shown).collect();
@@ -150,7 +157,10 @@ fn keys_with_leases_are_left_out_unless_a_policy_is_given() {
         run_in(&folder, etcd, "put a 1 --lease 4d").assert_succeeds();
         run_in(&folder, etcd, "export --leases -o a.jsonl").assert_succeeds();
         run_in(&folder, etcd, "lease revoke 4d").assert_succeeds();
-        run_in(&folder, etcd, "import a.jsonl --yes").assert_prints("skip\t1\t1\n");
+        let skipped = run_in(&folder, etcd, "import a.jsonl --yes").assert_succeeds();
+        let warning =
+            "warning: 1 key with a lease left out: pass --leases grant or --leases detach\n";
+        assert_eq!((&*skipped.text(), &*skipped.said()), ("skip\t1\t1\n", warning));
         run_in(&folder, etcd, "import a.jsonl --yes --leases grant")
             .assert_prints("create\t1\t1\n");
         let lease = run_in(&folder, etcd, "lease timetolive 4d --keys").text();

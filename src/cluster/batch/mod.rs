@@ -1,7 +1,10 @@
 //! Reads and writes of several keys at once. A key is only written if it has not changed since it was read.
 
+mod limit;
+
 use bytes::Bytes;
 
+pub use self::limit::RequestLimit;
 use super::Cluster;
 use crate::error::{Error, Result};
 use crate::proto::{OneResponse, TxnResponse};
@@ -30,6 +33,8 @@ pub struct Written {
     pub revision: i64,
     /// Keys that were changed by other clients, and left alone.
     pub conflicts: Vec<Bytes>,
+    /// Keys that the server has refused because of their size.
+    pub oversized: Vec<Bytes>,
 }
 
 impl Cluster {
@@ -47,7 +52,10 @@ impl Cluster {
             let (batch, rest) = left.split_at(most.min(left.len()));
             let success = batch.iter().map(read).collect();
             match self.read_txn(Txn { success, ..Txn::default() }).await {
-                Err(err) if is_too_large(&err) && batch.len() > 1 => most = batch.len() / 2,
+                // The server does not name the key that it denies, so that is found by halving too.
+                Err(err) if (is_too_large(&err) || is_denied(&err)) && batch.len() > 1 => {
+                    most = batch.len() / 2;
+                }
                 answer => {
                     let responses = answer?.message.responses.into_iter();
                     found.extend(pairs(responses.map(|one| one.response), batch.len())?);
@@ -59,11 +67,17 @@ impl Cluster {
     }
 
     /// Writes keys in one transaction. Keys that have another revision by now are left out, and the transaction is sent
-    /// again without them. If the server refuses its size, it is split.
+    /// again without them. If the server refuses its size, it is split. If it is `atomic`, nothing is written in
+    /// both cases.
     ///
     /// # Errors
     /// A request fails. `written` has what was written before.
-    pub async fn write_unchanged(&self, changes: Vec<Change>, written: &mut Written) -> Result<()> {
+    pub async fn write_unchanged(
+        &self,
+        changes: Vec<Change>,
+        atomic: bool,
+        written: &mut Written,
+    ) -> Result<()> {
         let mut batches = vec![changes];
         let mut retries = RETRIES;
         while let Some(mut batch) = batches.pop() {
@@ -73,7 +87,15 @@ impl Cluster {
             let TxnResponse { header, succeeded, responses } =
                 match self.txn(transaction(&batch)).await {
                     Ok(answer) => answer.message,
-                    Err(err) if is_too_large(&err) && batch.len() > 1 => {
+                    Err(err) if is_denied(&err) => {
+                        return Err(self.first_denial(&batch).await.unwrap_or(err));
+                    }
+                    Err(err) if is_too_large(&err) && atomic => return Err(err),
+                    Err(err) if is_too_large(&err) && batch.len() == 1 => {
+                        written.oversized.extend(batch.pop().map(|change| change.key));
+                        continue;
+                    }
+                    Err(err) if is_too_large(&err) => {
                         batches.push(batch.split_off(batch.len() / 2));
                         batches.push(batch);
                         continue;
@@ -91,7 +113,7 @@ impl Cluster {
                 continue;
             }
             let found = pairs(responses.into_iter().map(|one| one.response), batch.len())?;
-            let before = batch.len();
+            let (before, mut applied) = (batch.len(), 0);
             let mut found = found.into_iter();
             batch.retain(|change| {
                 let found = found.next().flatten();
@@ -102,8 +124,7 @@ impl Cluster {
                 if found.map(|pair| pair.value)
                     == change.new.as_ref().map(|(value, _)| value.clone())
                 {
-                    written.keys += 1;
-                    written.revision = header.unwrap_or_default().revision;
+                    applied += 1;
                 } else {
                     written.conflicts.push(change.key.clone());
                 }
@@ -112,10 +133,43 @@ impl Cluster {
             if batch.len() == before {
                 return Err(Error::failure("the server's response does not match the transaction"));
             }
+            // If an earlier attempt had been applied, all keys would have changed.
+            let is_rejected = atomic && !written.conflicts.is_empty();
+            if is_rejected && (retries == RETRIES || !batch.is_empty()) {
+                return Ok(());
+            }
+            if applied > 0 {
+                written.keys += applied;
+                written.revision = header.unwrap_or_default().revision;
+            }
             batches.push(batch);
         }
         Ok(())
     }
+
+    /// Returns the error for the first key of a denied transaction that the user may not write. The server checks
+    /// permissions before the compares, so transactions that cannot succeed find it without writing.
+    async fn first_denial(&self, mut batch: &[Change]) -> Option<Error> {
+        let futile = |change: &Change| Change { key: change.key.clone(), revision: -1, new: None };
+        while !batch.is_empty() {
+            let (first, rest) = batch.split_at(batch.len().div_ceil(2));
+            let txn = transaction(&first.iter().map(futile).collect::<Vec<_>>());
+            match self.txn(Txn { failure: Vec::new(), ..txn }).await {
+                Ok(_) => batch = rest,
+                Err(err) if !is_denied(&err) => break,
+                Err(err) if first.len() == 1 => return Some(err),
+                Err(_) => batch = first,
+            }
+        }
+        None
+    }
+}
+
+/// Returns the least number of bytes that a write adds to a transaction, which has the key three times.
+#[must_use]
+pub fn request_bytes(key: &[u8], value: &[u8]) -> usize {
+    const FIELD_BYTES: usize = 20;
+    3 * key.len() + value.len() + FIELD_BYTES
 }
 
 fn transaction(batch: &[Change]) -> Txn {
@@ -152,6 +206,10 @@ fn pairs(
     pairs
         .filter(|pairs| pairs.len() == count)
         .ok_or_else(|| Error::failure("the server's response does not match the transaction"))
+}
+
+fn is_denied(err: &Error) -> bool {
+    err.message().ends_with("etcdserver: permission denied")
 }
 
 /// Returns whether a server refuses a transaction because it has too many operations or bytes.
