@@ -1,6 +1,6 @@
 # Commands for development and CI. `make demo` requires only Rust and apt, or the packages that apt would install.
 
-.PHONY: demo test check deny fuzz reference golden generate schema bench static
+.PHONY: demo test check lint deny fuzz reference golden generate schema bench static
 
 # Starts a private etcd, fills it with the keys of a Kubernetes cluster, and lists them with a release build.
 demo:
@@ -15,14 +15,16 @@ test:
 	scripts/test
 
 # Runs the checks of CI.
-check:
-	scripts/dependencies build test
+check: lint test
+
+# Checks formatting, clippy's lints, spelling and dependencies.
+lint:
+	scripts/dependencies build
 	cargo fmt --check
 	cargo fmt --check --manifest-path fuzz/Cargo.toml
 	cargo clippy --locked --all-targets -- -D warnings
 	scripts/spelling
 	scripts/deny
-	scripts/test
 
 # Checks licenses, sources and advisories of the dependencies.
 deny:
