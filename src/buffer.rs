@@ -47,7 +47,13 @@ impl<W: Write> BufferedWriter<W> {
         &self.inner
     }
 
-    fn write_buffer(&mut self) -> io::Result<()> {
+    /// Returns the underlying writer, which has not got the buffered bytes.
+    pub fn get_mut(&mut self) -> &mut W {
+        &mut self.inner
+    }
+
+    /// Passes the buffered bytes on, without flushing the underlying writer.
+    pub fn write_buffer(&mut self) -> io::Result<()> {
         let written = self.inner.write_all(&self.buffer);
         self.buffer.clear();
         written

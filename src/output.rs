@@ -10,6 +10,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use crate::buffer::BufferedWriter;
 use crate::cluster::kms::Plugins;
 use crate::error::{Error, Result};
+use crate::files::spool_writer::SpoolWriter;
 use crate::hex;
 use crate::kube::time;
 use crate::listing::{Fields, Head, Item};
@@ -22,13 +23,15 @@ use crate::terminal::{self, Escaping, Notation};
 
 pub use crate::render::{Counts, Decode, Format, Layout, View};
 
+type Writer = BufferedWriter<SpoolWriter<Escaping<File>>>;
+
 /// Standard output in a format.
 pub struct Output {
     pub format: Format,
     display: DisplayOptions,
     /// Whether to flush after each result, for a terminal.
     flush_each: bool,
-    out: BufferedWriter<Escaping<File>>,
+    out: Writer,
     plugins: Plugins,
     timestamps: bool,
     /// Whether events are the current keys, printed instead of events that were compacted.
@@ -47,7 +50,7 @@ impl Output {
             format,
             display: DisplayOptions { hex, escape, ..DisplayOptions::default() },
             flush_each: is_terminal,
-            out: BufferedWriter::new(out),
+            out: BufferedWriter::new(SpoolWriter::new(out)),
             plugins: Plugins::default(),
             timestamps: false,
             is_resync: false,
@@ -127,8 +130,19 @@ impl Output {
         Ok(())
     }
 
+    /// Prepares for results whose source `may_be_compacted` while a slow reader is waited for. Returns whether the output
+    /// is a regular file, which has no such reader.
+    fn begin_results(&mut self, may_be_compacted: bool) -> bool {
+        let is_file = terminal::is_file(&*self.out.get_ref().get_ref());
+        if may_be_compacted && !is_file {
+            self.out.get_mut().spool();
+        }
+        is_file
+    }
+
     /// Prints the result of a range while it is received, in bounded memory. Returns whether it contains a key.
     pub async fn print_range(&mut self, mut pages: RangeResults<'_>, view: View) -> Result<bool> {
+        let is_file = self.begin_results(matches!(pages, RangeResults::Cluster(_)));
         let header = pages.header();
         let mut text =
             render::Range::begin(self.format, &self.display, view, &header, &mut self.out)?;
@@ -137,11 +151,8 @@ impl Output {
         let mut failures = 0;
         let mut found = false;
         // Results on a terminal are progress enough, and the program that reads a pipe may use the same terminal.
-        let mut progress = if terminal::is_file(self.out.get_ref()) {
-            Progress::of_items("output", "keys", 0)
-        } else {
-            Progress::hidden()
-        };
+        let mut progress =
+            if is_file { Progress::of_items("output", "keys", 0) } else { Progress::hidden() };
         loop {
             match pages.next(&mut pairs).await {
                 Ok(true) => {
@@ -161,7 +172,7 @@ impl Output {
                 }
             }
             if self.flush_each || first {
-                self.out.flush()?;
+                show(&mut self.out, self.flush_each)?;
                 first = false;
             }
         }
@@ -180,6 +191,7 @@ impl Output {
         mut pages: RangeResults<'_>,
         layout: Layout,
     ) -> Result<Counts> {
+        self.begin_results(matches!(pages, RangeResults::Cluster(_)));
         let mut text = render::Objects::new(self.format, &self.display, layout);
         let mut pairs = Vec::new();
         while pages.next(&mut pairs).await? {
@@ -191,7 +203,7 @@ impl Output {
                 report_failures(&self.display);
             }
             if self.flush_each {
-                self.out.flush()?;
+                show(&mut self.out, true)?;
             }
         }
         let seen = text.end(&mut self.out)?;
@@ -222,6 +234,7 @@ impl Output {
     /// # Errors
     /// A write error; a format other than [`Format::OF_FILES`].
     pub fn list(&mut self, head: &Head) -> Result<List<'_>> {
+        self.begin_results(true);
         let text = render::Listing::begin(self.format, &self.display, head, &mut self.out)?;
         Ok(List { text, watched: self.flush_each, flushed: false, out: &mut self.out })
     }
@@ -245,7 +258,7 @@ impl Output {
 /// A listing whose items are written as they are found.
 pub struct List<'o> {
     text: render::Listing<'o>,
-    out: &'o mut BufferedWriter<Escaping<File>>,
+    out: &'o mut Writer,
     watched: bool,
     flushed: bool,
 }
@@ -258,7 +271,7 @@ impl List<'_> {
     pub fn items(&mut self, items: &[Item]) -> Result<()> {
         self.text.items(items, self.out)?;
         if self.watched || !self.flushed {
-            self.out.flush()?;
+            show(self.out, self.watched)?;
             self.flushed = true;
         }
         Ok(())
@@ -273,6 +286,15 @@ impl List<'_> {
         self.text.end(more, self.out)?;
         Ok(self.out.flush()?)
     }
+}
+
+/// Passes on the results so far, without waiting for a slow reader.
+fn show(out: &mut Writer, is_terminal: bool) -> io::Result<()> {
+    out.write_buffer()?;
+    if is_terminal {
+        out.get_ref().catch_up();
+    }
+    Ok(())
 }
 
 /// Returns the time in RFC 3339, with milliseconds.

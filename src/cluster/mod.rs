@@ -32,6 +32,7 @@ mod diagnosis;
 mod dial;
 mod etcd_error;
 mod login;
+mod prefetch;
 mod proxy;
 pub(crate) mod queue;
 pub(crate) mod renew;

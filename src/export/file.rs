@@ -27,7 +27,7 @@ impl Export {
     /// # Errors
     /// It cannot be written.
     pub fn to_stdout(stdout: impl Write + Send + 'static, head: &Head) -> Result<Self> {
-        let writer = Writer::new(Sink::stream(stdout), head)?;
+        let writer = Writer::new(Sink::stream(stdout).spooling(), head)?;
         Ok(Self { writer, file: None, purpose: Purpose::Export, leases: HashSet::new() })
     }
 
@@ -49,7 +49,7 @@ impl Export {
 
     fn open(path: &Path, purpose: Purpose, head: &Head) -> Result<Self> {
         let file = Destination::open(path, purpose)?;
-        let writer = file.sink().and_then(|sink| Writer::new(sink, head));
+        let writer = file.sink().and_then(|sink| Writer::new(sink.spooling(), head));
         let writer = writer.map_err(|err| call_error("write", file.path(), &err))?;
         Ok(Self { writer, file: Some(file), purpose, leases: HashSet::new() })
     }

@@ -13,6 +13,7 @@ use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
 
 use super::replace::{Call, OWNER_ONLY, ReplaceError, Replacement, WRITER_WAIT, part_path};
+use super::spool_writer::SpoolWriter;
 use super::write_behind::WriteBehind;
 use super::{dated, dir, disk, links};
 use crate::buffer::BufferedWriter;
@@ -189,14 +190,23 @@ pub fn check_is_not_input(output: &Path, input: &Path) -> Result<(), Error> {
 
 /// A buffered writer for an output.
 pub enum Sink {
-    Stream(BufferedWriter<Box<dyn Write + Send>>),
+    Stream(BufferedWriter<SpoolWriter<Box<dyn Write + Send>>>),
     File(WriteBehind),
 }
 
 impl Sink {
     /// Creates a writer for a stream that is already open.
     pub fn stream(stream: impl Write + Send + 'static) -> Self {
-        Self::Stream(BufferedWriter::new(Box::new(stream)))
+        Self::Stream(BufferedWriter::new(SpoolWriter::new(Box::new(stream))))
+    }
+
+    /// Makes writes return without waiting for the reader of a stream.
+    #[must_use]
+    pub fn spooling(mut self) -> Self {
+        if let Self::Stream(out) = &mut self {
+            out.get_mut().spool();
+        }
+        self
     }
 
     /// Waits until all data has been written.

@@ -12,6 +12,8 @@ pub mod links;
 pub mod lock;
 mod part;
 pub mod replace;
+pub mod spool;
+pub mod spool_writer;
 pub mod temporary;
 pub mod write_behind;
 

@@ -11,7 +11,8 @@ use super::part;
 use crate::error::Error;
 use crate::go::errno::call_error;
 
-const HINT: &str = "set TMPDIR to a writable directory with enough space";
+/// The hint for every failure of a temporary file.
+pub const HINT: &str = "set TMPDIR to a writable directory with enough space";
 
 /// Creates a file in the directory for temporary files, readable only by its owner, and unlinks it.
 ///

@@ -24,6 +24,7 @@ use super::target::{Login, Target, Timeouts};
 use super::tls::TlsCause;
 use super::{Cluster, DEADLINE_EXCEEDED, connection_error};
 use crate::error::Error;
+use crate::files::spool;
 use crate::go::redact;
 use crate::proto::{
     MemberListRequest, MemberListResponse, RangeRequest, StatusRequest, StatusResponse,
@@ -64,6 +65,11 @@ impl Cluster {
                     Error::failure(status.official_text()).transient(retry::is_transient(&status));
                 let is_ambiguous = is_ambiguous(&status);
                 let error = match self.rejection(&status, request).await {
+                    Some(why @ Rejection::Compacted { .. }) => {
+                        return spool::explain_delay(
+                            Causes(vec![(name, Cause::Rejected(why))]).add_to(error),
+                        );
+                    }
                     Some(why) => return Causes(vec![(name, Cause::Rejected(why))]).add_to(error),
                     None if matches!(status.origin, Origin::Http(_)) => {
                         Causes(vec![(name, status.into())]).add_to(error)

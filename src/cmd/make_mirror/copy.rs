@@ -89,9 +89,14 @@ impl Copy {
 async fn write(destination: Cluster, batch: Vec<Put>, done: Arc<AtomicU64>) -> Result<()> {
     if batch.len() > 1 {
         let success = batch.iter().cloned().map(Operation::Put).collect();
-        if destination.txn(Txn { success, ..Txn::default() }).await.is_ok() {
-            done.fetch_add(batch.len() as u64, Ordering::Relaxed);
-            return Ok(());
+        match destination.txn(Txn { success, ..Txn::default() }).await {
+            Ok(_) => {
+                done.fetch_add(batch.len() as u64, Ordering::Relaxed);
+                return Ok(());
+            }
+            // It may still be applied, and would then overwrite later changes.
+            Err(err) if err.is_transient() => return Err(err),
+            Err(_) => {}
         }
     }
     for put in batch {

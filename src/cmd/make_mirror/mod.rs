@@ -221,28 +221,26 @@ impl Mirror {
         let range =
             Range { key: self.keys.prefix.clone(), end: RangeEnd::Prefix, ..Range::default() };
         let source = self.source.clone();
-        let mut pages = source.range(range).await?;
+        let pages = source.range(range).await?;
         let header = pages.header();
         let mut copy = None;
-        let mut pairs = Vec::new();
-        while pages.next(&mut pairs).await? {
-            for pair in &pairs {
-                let (key, value) = (self.keys.copy(&pair.key), pair.value.to_vec());
-                let put = Put { key, value, ..Put::default() };
-                match &mut copy {
-                    // The first key is written separately, to check that the destination accepts writes.
-                    None => {
-                        let witness = Witness::new(&put.key, &put.value, 0);
-                        let written = self.destination.put(put).await?.message.header;
-                        self.wrote(written, Some(witness))?;
-                        self.writes.fetch_add(1, Ordering::Relaxed);
-                        let done = Arc::clone(&self.writes);
-                        copy = Some(Copy::new(&self.destination, self.max_txn_ops, done));
-                    }
-                    Some(copy) => copy.put(put).await?,
+        let write = async |key: Vec<u8>, value| {
+            let put = Put { key: self.keys.copy(&key), value, ..Put::default() };
+            match &mut copy {
+                // The first key is written separately, to check that the destination accepts writes.
+                None => {
+                    let witness = Witness::new(&put.key, &put.value, 0);
+                    let written = self.destination.put(put).await?.message.header;
+                    self.wrote(written, Some(witness))?;
+                    self.writes.fetch_add(1, Ordering::Relaxed);
+                    let done = Arc::clone(&self.writes);
+                    copy = Some(Copy::new(&self.destination, self.max_txn_ops, done));
                 }
+                Some(copy) => copy.put(put).await?,
             }
-        }
+            Ok(())
+        };
+        Box::pin(pages.for_each_prefetched(write)).await?;
         if let Some(copy) = copy {
             copy.finish().await?;
         }

@@ -32,7 +32,7 @@ fn long_reads_return_one_revision_despite_writes_and_restarts() {
 
 fn read_during_writes(etcd: &Etcd) {
     let expected = read_undisturbed(&etcd.endpoint());
-    let mut reading = Reading::start(&etcd.endpoint(), &ARGS);
+    let mut reading = Reading::paced(&etcd.endpoint(), &ARGS);
     reading.read_to(expected.len() / 4);
     let last = TOTAL_BYTES / VALUE_BYTES;
     // Keys that were read already, that are not read yet, and that did not exist.
@@ -44,7 +44,7 @@ fn read_during_writes(etcd: &Etcd) {
 
 fn read_during_restarts(etcd: &mut Etcd) {
     let expected = read_undisturbed(&etcd.endpoint());
-    let mut reading = Reading::start(&etcd.endpoint(), &ARGS);
+    let mut reading = Reading::paced(&etcd.endpoint(), &ARGS);
     for quarter in [1, 2] {
         reading.read_to(expected.len() / 4 * quarter);
         etcd.kill();
@@ -60,7 +60,7 @@ fn read_during_restarts(etcd: &mut Etcd) {
 
 fn read_a_compacted_revision(etcd: &Etcd) {
     let expected = read_undisturbed(&etcd.endpoint());
-    let mut reading = Reading::start(&etcd.endpoint(), &ARGS);
+    let mut reading = Reading::paced(&etcd.endpoint(), &ARGS);
     reading.read_to(expected.len() / 4);
     etcd.put(b"other", b"value");
     let current = revision(etcd);
@@ -71,6 +71,10 @@ fn read_a_compacted_revision(etcd: &Etcd) {
         (status, stderr.lines().last()),
         (Some(1), Some("Error: etcdserver: mvcc: required revision has been compacted")),
         "etcd {minor}: {stderr}"
+    );
+    assert!(
+        stderr.contains("no more could be buffered") && stderr.contains("set TMPDIR"),
+        "{stderr}"
     );
     assert!(bytes.len() < expected.len() && expected.starts_with(&bytes), "etcd {minor}");
 }
@@ -83,7 +87,7 @@ fn long_read_continues_at_another_member_if_one_is_killed() {
     let expected = read_undisturbed(&endpoints);
     let mut args = ARGS.to_vec();
     args.push("--debug");
-    let mut reading = Reading::start(&endpoints, &args);
+    let mut reading = Reading::paced(&endpoints, &args);
     let stderr = reading.running.child.stderr.take().expect("stderr is a pipe");
     let mut lines = BufReader::new(stderr).lines().map_while(Result::ok);
     let first_response = lines.find(|line| line.contains(": answers")).expect("no member responds");

@@ -12,6 +12,7 @@ use crate::support::{Etcd, Run, servers};
 mod history;
 mod interrupted;
 mod ranges;
+mod slow_readers;
 
 /// Limit for a whole read.
 const DEADLINE: Duration = Duration::from_secs(120);
@@ -75,7 +76,12 @@ fn fill_with_large_values(etcd: &Etcd) {
 
 /// Returns bytes that differ from key to key.
 fn varied_bytes(seed: usize, size: usize) -> Vec<u8> {
-    (0..size).map(|i| (seed + i * (seed % 251 + 1)).to_le_bytes()[0]).collect()
+    // They repeat after 256 bytes, and an unoptimized loop over all of them would take seconds.
+    let period: Vec<u8> =
+        (0..size.min(256)).map(|i| (seed + i * (seed % 251 + 1)).to_le_bytes()[0]).collect();
+    let mut bytes = period.repeat(size.div_ceil(256));
+    bytes.truncate(size);
+    bytes
 }
 
 /// A run of our client whose output a test reads gradually.
@@ -89,8 +95,16 @@ struct Reading {
 
 impl Reading {
     fn start(endpoints: &str, args: &[&str]) -> Self {
-        let mut running =
-            Run::ours(["--endpoints", endpoints].into_iter().chain(args.iter().copied())).start();
+        Self::of(Run::ours(["--endpoints", endpoints].iter().chain(args)))
+    }
+
+    /// Starts a read without room for a temporary file, so that the server is read only as fast as the output.
+    fn paced(endpoints: &str, args: &[&str]) -> Self {
+        Self::of(Run::ours(["--endpoints", endpoints].iter().chain(args)).env("TMPDIR", "missing"))
+    }
+
+    fn of(run: Run) -> Self {
+        let mut running = run.start();
         let stdout = running.child.stdout.take().expect("stdout is a pipe");
         Self { running, stdout, bytes: Vec::new(), peak: 0 }
     }

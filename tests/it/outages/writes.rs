@@ -1,11 +1,12 @@
 //! Writes whose connection is cut are applied once.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::sleep;
 use std::time::Duration;
 
 use super::link::{Fate, PROMPTLY, link};
 use super::{at, clients};
-use crate::hostile::server::{HEADERS, HostileServer};
+use crate::hostile::server::{DATA, HEADERS, HostileServer};
 use crate::support::{Etcd, Run, ours, run, words};
 
 const CREATE: &[u8] = b"create(\"t\") = \"0\"\n\nput t v\n\n\n";
@@ -94,4 +95,26 @@ fn on_purpose_a_grant_without_a_response_makes_one_lease() {
     let revoked = cut(&format!("lease revoke {id}"));
     assert!(revoked.status == 1 && revoked.said().contains("may have been applied"), "{revoked}");
     ours(&etcd, &["lease", "list"]).assert_prints("found 0 leases\n");
+}
+
+#[test]
+fn a_mirror_does_not_repeat_a_write_without_a_response() {
+    let source = Etcd::start();
+    for key in [b"a", b"b", b"c"] {
+        source.put(key, b"");
+    }
+    for client in clients() {
+        let (destination, responses) = (Etcd::start(), AtomicUsize::new(0));
+        let link = link(&destination, move |_, frame| {
+            if frame == DATA && responses.fetch_add(1, Ordering::SeqCst) == 1 {
+                Fate::Cut
+            } else {
+                PROMPTLY
+            }
+        });
+        let outcome =
+            at(client, &source.endpoint(), &format!("make-mirror {}", link.endpoint())).outcome();
+        assert_eq!(outcome.status, 1, "{outcome}");
+        assert!(destination.contents().contains(r#""revision":"3""#), "{}", destination.contents());
+    }
 }

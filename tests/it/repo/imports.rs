@@ -51,7 +51,7 @@ const LAYERS: [(&str, &[&[&str]]); 9] = [
             &["batch", "past", "session"],
             &["queue", "replay"],
             &["probe", "renew", "watch"],
-            &["level"],
+            &["level", "prefetch"],
             &["snapshot", "diagnosis", "kms", "login", "peek", "range", "stream"],
             &["channel", "metrics"],
             &["dial", "rpc", "server_kind"],
