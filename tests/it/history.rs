@@ -395,11 +395,11 @@ fn a_prefix_has_the_versions_from_before_a_compaction_at_every_limit() {
         ("c/ --reverse --limit 5", &[2, 3, 4, 5, 7]),
         ("c/ --reverse --limit 1 --rev 6..", &[7]),
     ] {
-        let line = format!("history --prefix --patch -w jsonl {flags}");
-        let live = ours(&etcd, &words(&line));
+        let text = format!("history --prefix --patch -w jsonl {flags}");
+        let live = ours(&etcd, &words(&text));
         let revisions: Vec<_> = versions(&live, 0).iter().map(|(revision, ..)| *revision).collect();
         assert_eq!(revisions, expected, "{live}");
-        ours(&etcd, &words(&format!("{line} --snapshot {file}"))).assert_prints(&live.text());
+        ours(&etcd, &words(&format!("{text} --snapshot {file}"))).assert_prints(&live.text());
     }
 }
 
