@@ -67,13 +67,14 @@ struct Recorder {
 impl Recorder {
     fn new() -> Self {
         let server = Etcd::start();
-        let (address, recorded) = relay::recording(server.address().parse().unwrap());
+        let (address, recorded) =
+            relay::recording(server.address().parse().expect("invalid address"));
         Self { url: format!("http://{address}"), recorded, server }
     }
 
     /// Returns whether a secret was received since the last call.
     fn got_secret(&self) -> bool {
-        let bytes = std::mem::take(&mut *self.recorded.lock().unwrap());
+        let bytes = std::mem::take(&mut *self.recorded.lock().expect("a lock is poisoned"));
         let has = |secret: &[u8]| bytes.windows(secret.len()).any(|window| window == secret);
         has(b"swordfish") || has(&[0; 40])
     }

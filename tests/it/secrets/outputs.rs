@@ -16,8 +16,14 @@ use crate::support::{Etcd, Outcome, Run, skip_unsupported};
 const OTHER: u32 = 4242;
 
 /// Commands whose last argument is an output.
-const WRITERS: &[&str] =
-    &["snapshot save", "export -o", "export --snapshot in.db --db", "del key --backup-to"];
+const WRITERS: &[&str] = &[
+    "snapshot save",
+    "export -o",
+    "export --snapshot in.db --db",
+    "del key --backup-to",
+    "import in.db --overwrite --yes --backup-to",
+    "undo key --to-rev 2 --yes --backup-to",
+];
 
 /// A server with a key, and a directory with its snapshot `in.db`.
 struct Scene {
@@ -114,7 +120,11 @@ fn the_input_is_never_the_output() {
     let scene = Scene::new();
     let before = fs::read(scene.path("in.db")).unwrap();
     symlink("in.db", scene.path("link")).unwrap();
-    for writer in ["export --snapshot in.db -o", "export --snapshot in.db --db"] {
+    for writer in [
+        "export --snapshot in.db -o",
+        "export --snapshot in.db --db",
+        "import in.db --yes --backup-to",
+    ] {
         for output in ["in.db", "./link"] {
             let message = format!("the output {output} would replace the input in.db");
             scene.write(writer, output).assert_fails(128, &message);
