@@ -304,7 +304,7 @@ impl<'a> Rolling<'a> {
         self.is_defragmenting = false;
         let Some(turn) = self.turns.get_mut(self.done) else { return Ok(()) };
         self.done += 1;
-        let Err(err) = outcome else { return Ok(()) };
+        let Err(err) = outcome else { return report(Event::Finished(turn)) };
         (turn.outcome, turn.reason) = (Outcome::Failed, err.message().to_owned());
         report(Event::Failed(turn, &err))?;
         self.failures += 1;
@@ -332,7 +332,7 @@ impl<'a> Rolling<'a> {
         turn.after = after.status.is_ok().then(|| after.sizes(self.options.quota));
         outcome?;
         (turn.outcome, turn.reason) = (Outcome::Defragmented, String::new());
-        report(Event::Finished(turn))
+        Ok(())
     }
 
     /// Transfers the leadership, or reports what is interrupted without a transfer.

@@ -216,6 +216,10 @@ impl Job<'_> {
             sleep(alarms::RELAPSE).await;
             alarms = self.retry(|| Alarms::list(cluster)).await?;
         }
+        if !alarms.is_full() && !alarms.markers.is_empty() {
+            // A marker that was left behind still prevents writes. Waiting for the lock removes it.
+            self.lock.acquire(gate_timeout).await?;
+        }
         let full = match (findings.alarms.insert(alarms).without_space().next(), obstacle) {
             (Some(_), Some(member)) => member,
             (Some(member), None) if self.args.disarms() => member,

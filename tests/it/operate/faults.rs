@@ -22,7 +22,7 @@ use crate::support::{Etcd, Fake, relay, retry_until_success};
 const COMMANDS: [&str; 2] = ["defrag --rolling", "maintain --rule dbSize>0"];
 
 /// The ID of the lease that is the lock.
-pub const LOCK: i64 = i64::from_be_bytes(*b"\0defrag\0");
+const LOCK: i64 = i64::from_be_bytes(*b"\0defrag\0");
 
 /// The ends of the paths of two RPCs in HPACK's Huffman code.
 const DEFRAGMENT: &[u8] = b"\x10\xac\x5f\x2c\xb6\x0e\x6a\x4b\x52\x7f";
@@ -207,12 +207,14 @@ fn the_timeout_ends_each_command_that_waits_for_a_paused_member() {
     let leader = leader(&cluster);
     cluster.members[(leader + 1) % 3].freeze();
     let wait = "wait cluster --for healthy";
+    let killed = Live::start(run(&cluster, &format!("{wait} --timeout 10m")));
     let others = [wait, wait, "defrag --cluster", "endpoint hashkv --cluster --compare"];
     in_parallel(COMMANDS.into_iter().chain(others), |command| {
         let line = format!("{command} --timeout 2s --command-timeout 10m --dial-timeout 10m");
         let outcome = run_at(&cluster.members[leader], &line);
         assert!(outcome.status == 124 && error(&outcome).contains("timed out"), "{outcome}");
     });
+    assert_eq!(killed.end_with_signal(Signal::TERM).status, 128 + 15);
 }
 
 #[test]

@@ -4,7 +4,7 @@
 mod compare;
 mod conditions;
 mod confirm;
-pub mod faults;
+mod faults;
 mod lock;
 mod maintain;
 mod resume;
