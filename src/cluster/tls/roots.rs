@@ -48,9 +48,8 @@ impl Roots {
         let shown = path.display();
         let text = pem::read(path).unwrap_or_default();
         let is_der = Certificate::parse(&text).is_ok();
-        let convert =
-            || format!("convert it with `openssl x509 -inform der -in {shown} -out FILE`");
-        (format!("{shown} {}", pem::no_certificate(&text, is_der)), is_der.then(convert))
+        let hint = || format!("convert it with `openssl x509 -inform der -in {shown} -out FILE`");
+        (format!("{shown} {}", pem::no_certificate(&text, is_der)), is_der.then(hint))
     }
 
     /// Reads the system's certificates from the locations of Go 1.26 on Linux (`crypto/x509`, `root_linux.go`): the

@@ -17,18 +17,18 @@ const DAY: i64 = 86_400;
 
 /// Checks the certificate of a server.
 pub fn server(probe: &Probe, now: i64) -> Row {
-    const RENEW: &str = "renew it (kubeadm certs renew etcd-server) and restart etcd";
+    const RENEW_HINT: &str = "renew it (kubeadm certs renew etcd-server) and restart etcd";
     let (target, attempt) = (probe.endpoint.as_str(), &probe.attempt);
     if probe.tls.is_none() {
         return Row::skip(STEP, target, NO_TLS);
     }
     if let Some(handshake) = &attempt.handshake {
-        return check(&handshake.chain, target, now, RENEW);
+        return check(&handshake.chain, target, now, RENEW_HINT);
     }
     match (&attempt.failure, &attempt.refused) {
         // The certificate was refused for another reason. Its validity is still of interest.
         (Some((_, Cause::Tls(..))), Some(refused)) => {
-            check(std::slice::from_ref(refused), target, now, RENEW)
+            check(std::slice::from_ref(refused), target, now, RENEW_HINT)
         }
         (Some((Stage::Name, _)), _) => Row::skipped_after(STEP, target, "name"),
         (Some((Stage::Tcp, _)), _) => Row::skipped_after(STEP, target, "tcp"),
@@ -43,11 +43,11 @@ pub fn unusable(fault: &Error) -> Row {
 
 /// Checks the client certificate of the endpoints that use TLS: each file once.
 pub fn client(probes: &[Probe], now: i64) -> Vec<Row> {
-    const RENEW: &str = "renew it (with kubeadm: kubeadm certs renew etcd-healthcheck-client)";
+    const RENEW_HINT: &str = "renew it (with kubeadm: kubeadm certs renew etcd-healthcheck-client)";
     let mut rows = Vec::new();
     for tls in probes.iter().filter_map(|probe| probe.tls.as_ref()) {
         let Some(path) = &tls.files().cert else { continue };
-        let row = check(&tls.client_chain(), &path.display().to_string(), now, RENEW);
+        let row = check(&tls.client_chain(), &path.display().to_string(), now, RENEW_HINT);
         if !rows.contains(&row) {
             rows.push(row);
         }
