@@ -44,7 +44,7 @@ pub struct Answers {
     pub clock: Result<ClockOffset, String>,
     /// The versions, which the server reports without authentication.
     pub versions: Versions,
-    /// Quota of the database in bytes. `None` if it is unknown or unlimited.
+    /// Quota of the database in bytes. `None` if it is unknown, and `u64::MAX` if it is disabled.
     pub quota: Option<u64>,
 }
 
@@ -120,7 +120,7 @@ async fn answers(target: &Target) -> Answers {
     let told = status.as_ref().map_or(0, |status| status.db_size_quota);
     let quota = match u64::try_from(told) {
         Ok(0) => quota(target).await,
-        told => told.ok(),
+        told => Some(told.unwrap_or(u64::MAX)),
     };
     let versions = page
         .as_ref()
@@ -189,6 +189,6 @@ async fn quota(target: &Target) -> Option<u64> {
     let page = page(target, "/metrics").await.ok()?;
     let quota = metrics::sample(&page.text, "etcd_server_quota_backend_bytes").ok()?;
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a size in bytes")]
-    let quota = quota as u64;
+    let quota = if quota < 0.0 { u64::MAX } else { quota as u64 };
     Some(quota).filter(|&quota| quota > 0)
 }

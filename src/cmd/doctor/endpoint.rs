@@ -4,6 +4,7 @@ use crate::cluster::cause::{Cause, Rejection};
 use crate::cluster::probe::{Answers, ClockOffset, Identity, Probe, Resolved, Stage};
 use crate::cluster::server_kind::ServerKind;
 use crate::go::size::bytes;
+use crate::operate::rule::NO_QUOTA;
 use crate::operate::{FRAGMENTED_BYTES, FULL_PERCENT, LAG_ENTRIES, SLOW_READ};
 use crate::proto::StatusResponse;
 
@@ -222,6 +223,7 @@ fn space(answers: &Answers, target: &str, cluster: &Cluster<'_>) -> Row {
     );
     let fragmented = in_use < size / 2;
     let detail = match quota {
+        Some(NO_QUOTA) => format!("{} ({size} bytes), {used}; no quota", bytes(size)),
         Some(quota) => {
             // One decimal.
             let percent = size.saturating_mul(1000) / quota.max(1);

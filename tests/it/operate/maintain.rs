@@ -203,6 +203,8 @@ fn a_negative_quota_is_no_quota() {
         let text = outcome.text();
         assert!(text.ends_with("0 B freed; no quota; no active alarms\n"), "{outcome}");
         assert!(text.contains("skipped") && outcome.stderr.is_empty(), "{outcome}");
+        let text = run_at(&etcd, "doctor -w json").text();
+        assert!(text.contains(" in use; no quota"), "{text}");
     }
 }
 
