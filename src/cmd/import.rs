@@ -202,14 +202,14 @@ fn moved(selection: &Selection, to: Vec<u8>) -> Selection {
 
 /// Returns the error for `--delete` with a file that may lack keys although they existed.
 fn incomplete(name: &str, gap: Gap) -> Error {
-    let (why, hint) = match gap {
-        Gap::Known(why) => {
-            (why, "import it without --delete, or select only keys that it has all of")
-        }
-        Gap::Unknown => (
-            "it does not record how its keys were selected".to_owned(),
-            "if no selected key was left out of it, pass --assume-complete",
-        ),
+    let error = |why: &str| {
+        Error::failure(format!("--delete needs all selected keys in {name}, but {why}"))
     };
-    Error::failure(format!("--delete needs all selected keys in {name}, but {why}")).hint(hint)
+    match gap {
+        Gap::Known(why) => {
+            error(&why).hint("import it without --delete, or select only keys that it has all of")
+        }
+        Gap::Unknown => error("it does not record how its keys were selected")
+            .hint("if no selected key was left out of it, pass --assume-complete"),
+    }
 }

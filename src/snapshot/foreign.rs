@@ -22,7 +22,7 @@ const BINARY_FORMATS: [(usize, &[u8], &str, &str); 8] = [
     (0, b"\x28\xb5\x2f\xfd", "a zstd file", "unpack it first: unzstd FILE"),
     (0, b"\xfd7zXZ\0", "an xz file", "unpack it first: unxz --keep FILE"),
     (0, b"BZh", "a bzip2 file", "unpack it first: bunzip2 --keep FILE"),
-    (0, b"\x04\x22\x4d\x18", "an lz4 file", "unpack it first: unlz4 FILE"),
+    (0, b"\x04\x22\x4d\x18", "an lz4 file", "unpack it first: unlz4 -m FILE"),
     (257, b"ustar", "a tar archive", "unpack it first: tar -xf FILE"),
     (
         0,

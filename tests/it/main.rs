@@ -25,6 +25,7 @@ mod get;
 mod global;
 mod grep;
 mod help;
+mod hints;
 mod history;
 mod hostile;
 mod import;

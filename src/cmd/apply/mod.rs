@@ -139,7 +139,7 @@ impl Job<'_> {
     }
 
     /// Returns how to continue after a failure.
-    fn how_to_continue(&self) -> String {
+    fn continuation_hint(&self) -> String {
         if self.target_revision == 0 {
             return "run the same command again to continue".to_owned();
         }
@@ -149,7 +149,7 @@ impl Job<'_> {
 
     /// Says how far the job came, and ends the program by the signal that was received.
     fn interrupted(&self, progress: &str, listener: SignalListener, signal: i32) -> Error {
-        warn(&format!("interrupted: {progress}; {}", self.how_to_continue()));
+        warn(&format!("interrupted: {progress}; {}", self.continuation_hint()));
         listener.terminate(signal);
         Error::new(Exit::Interrupted, "interrupted")
     }

@@ -45,7 +45,7 @@ pub fn check(job: &Job<'_>, plan: &Plan) -> Result<()> {
     if let keys @ 1.. = plan.keys(Action::Oversized) {
         return Err(oversized(plan.first(Action::Oversized), keys));
     }
-    if let (1.., Some(hint)) = (plan.keys(Action::Skip), without_lease(job)) {
+    if let (1.., Some(hint)) = (plan.keys(Action::Skip), lease_hint(job)) {
         return Err(left(Action::Skip, &format!("not written: {}", job.leases.reason())).hint(hint));
     }
     if plan.keys(Action::Keep) > 0 && job.is_single() {
@@ -62,7 +62,7 @@ pub fn check(job: &Job<'_>, plan: &Plan) -> Result<()> {
 }
 
 /// Returns how to write keys whose lease is gone, unless the policy is to leave them out.
-fn without_lease(job: &Job<'_>) -> Option<String> {
+fn lease_hint(job: &Job<'_>) -> Option<String> {
     match job.leases {
         LeasePolicy::Skip | LeasePolicy::Detach => None,
         LeasePolicy::Grant => Some("pass --leases detach to write them without a lease".to_owned()),

@@ -51,7 +51,7 @@ pub async fn write(
             format!("{keys} of {total} were written")
         };
         let remedy = error.hint_text().map(|hint| format!("{hint}; then ")).unwrap_or_default();
-        return Err(error.caused_by(progress).hint(remedy + &job.how_to_continue()));
+        return Err(error.caused_by(progress).hint(remedy + &job.continuation_hint()));
     }
     if !conflicts.is_empty() {
         let changed = conflicts.len() as u64;
