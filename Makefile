@@ -1,12 +1,16 @@
 # Commands for development and CI. `make demo` requires only Rust and apt, or the packages that apt would install.
 
-.PHONY: demo test check lint deny fuzz reference golden generate schema bench static
+.PHONY: demo demo-stop test check lint deny fuzz reference golden generate schema bench static
 
-# Starts a private etcd, fills it with the keys of a Kubernetes cluster, and lists them with a release build.
+# Starts a private etcd with the keys of a Kubernetes cluster, and leaves it running to try a release build.
 demo:
 	scripts/dependencies build demo
 	cargo build --release --locked
 	scripts/demo
+
+# Stops the etcd of the demo, and deletes its data.
+demo-stop:
+	scripts/demo stop
 
 # Runs all tests. Without `make reference`, the output is compared with recordings of the official client. The last line
 # reports the number of skipped tests.

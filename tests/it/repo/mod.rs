@@ -1,6 +1,7 @@
 //! Checks of the repository itself: imports between modules, the length of files, and terms in texts.
 
 mod imports;
+mod scripts;
 mod terms;
 
 use std::fs;

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::LazyLock;
 
 use super::reference::{self, Mode};
-use super::{Etcd, on_path, run, skips};
+use super::{Etcd, on_path, project, run, skips};
 
 /// The server versions that the program supports, oldest first.
 pub const SERVERS: [&str; 4] = ["3.4", "3.5", "3.6", "3.7"];
@@ -95,7 +95,7 @@ pub fn default_binary() -> Option<PathBuf> {
         return Some(named.into());
     }
     let newest = (reference::mode() == Mode::Live).then(|| binary_of("3.7")).flatten();
-    newest.or_else(|| on_path("etcd"))
+    newest.or_else(packaged)
 }
 
 /// Returns the server of a minor version: built by `make reference`, or in `PATH`.
@@ -104,5 +104,11 @@ fn binary_of(minor: &str) -> Option<PathBuf> {
     if reference::mode() != Mode::Live {
         return default_binary().filter(has_version);
     }
-    super::etcd::built(minor).or_else(|| on_path("etcd").filter(has_version))
+    super::etcd::built(minor).or_else(|| packaged().filter(has_version))
+}
+
+/// Returns the server in `PATH`, or else the one that `scripts/dependencies` has unpacked.
+fn packaged() -> Option<PathBuf> {
+    let unpacked = project().join("target/etcd-server/usr/bin/etcd");
+    on_path("etcd").or_else(|| unpacked.is_file().then_some(unpacked))
 }
