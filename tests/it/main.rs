@@ -44,7 +44,6 @@ mod pipes;
 mod pod;
 mod put;
 mod quorum;
-mod readme;
 mod renewal;
 mod repo;
 mod restore;

@@ -14,7 +14,7 @@ use crate::support::{on_path, servers, skip_unsupported, skip_without, static_bi
 const TIMEOUT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(20);
 /// The first line on standard error if the etcd of a pod is used.
-pub const USING: &str =
+const USING: &str =
     "using https://127.0.0.1:2379 with the certificates of the etcd running as process 1\n";
 const PKI: &str = "etc/kubernetes/pki/etcd";
 

@@ -1,6 +1,7 @@
 //! Checks of the repository itself: imports between modules, the length of files, and terms in texts.
 
 mod imports;
+mod pages;
 mod scripts;
 mod terms;
 
@@ -122,7 +123,7 @@ fn functions_in_contributing_exist() {
     );
 }
 
-/// The last column of `docs/differences.md` names the test that shows the difference.
+/// CONTRIBUTING.md names a test for each row of `docs/differences.md`.
 #[test]
 fn documented_differences_have_a_test() {
     let rows = text(&project().join("docs/differences.md"));
@@ -135,10 +136,14 @@ fn documented_differences_have_a_test() {
         .filter(|file| file.extension().is_some_and(|extension| extension == "rs"))
         .map(|file| text(file))
         .collect();
-    for row in rows {
-        let name = row.trim_end_matches([' ', '|']).rsplit('|').next().unwrap_or_default();
-        let name = name.trim().trim_matches('`');
-        assert!(tests.contains(&format!("fn {name}()")), "no test is named {name:?}: {row}");
+    let contributing = text(&project().join("CONTRIBUTING.md"));
+    let (_, list) =
+        contributing.split_once("## Tests of the differences").expect("no such section");
+    let names: Vec<_> =
+        list.lines().filter_map(|line| line.strip_prefix("- `")?.strip_suffix('`')).collect();
+    assert_eq!(names.len(), rows.len(), "each difference needs a test in CONTRIBUTING.md");
+    for name in names {
+        assert!(tests.contains(&format!("fn {name}()")), "no test is named {name:?}");
     }
 }
 

@@ -250,6 +250,21 @@ impl Etcd {
         self.restart();
     }
 
+    /// Restarts the server with other additional flags, without waiting: with an alarm, it never reports to be ready.
+    pub fn begin_with(&mut self, extra: &[&str]) {
+        self.stop();
+        self.extra = extra.iter().map(ToString::to_string).collect();
+        self.begin();
+    }
+
+    /// Restarts the server from the binary of another version.
+    pub fn restart_as(&mut self, binary: &Path) {
+        self.stop();
+        self.minor = version_of(binary);
+        self.binary = binary.to_path_buf();
+        self.restart();
+    }
+
     /// Suspends the server with SIGSTOP. Its connections remain open.
     pub fn freeze(&self) {
         self.signal(Signal::STOP);

@@ -1,5 +1,9 @@
 //! Runs the examples of help texts and the commands of the guides in docs/.
 
+mod guide;
+mod incidents;
+mod tls;
+
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::Path;
@@ -7,6 +11,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
+use self::guide::Guide;
 use crate::support::damage::change_value;
 use crate::support::etcd::Cluster;
 use crate::support::{
@@ -41,17 +46,18 @@ const CONTINUOUS: [&str; 7] = [
 ];
 
 /// A directory with the files that are used by examples, and a server with the keys of a Kubernetes cluster.
-pub struct Sandbox {
+struct Sandbox {
     folder: TempDir,
-    endpoint: String,
-    /// Addresses with their names in the guides.
+    /// The environment variables that select the server.
+    connection: Vec<(&'static str, String)>,
+    /// Addresses and paths with their names in the guides.
     names: Vec<(String, &'static str)>,
-    _etcd: Option<Etcd>,
+    etcd: Option<Etcd>,
 }
 
 impl Sandbox {
     /// Starts the newest version of etcd. Returns `None` without `xz` or etcd.
-    pub fn start() -> Option<Self> {
+    fn start() -> Option<Self> {
         let (folder, snapshot) = kubernetes()?;
         let newest = servers::newest_minors();
         let etcd = newest.into_iter().find_map(|minor| restored(minor, &snapshot))?;
@@ -81,6 +87,7 @@ impl Sandbox {
             ("app.yaml", "mode: primary\n"),
             ("ca.crt", ""),
             ("configmap.yaml", manifest),
+            ("encryption.yaml", include_str!("../../fixtures/kube/encryption-config.yaml")),
             ("password.txt", "secret\n"),
             (
                 "txn.txt",
@@ -90,7 +97,32 @@ impl Sandbox {
             fs::write(folder.path().join(name), text).expect("could not write a file");
         }
         let names = vec![(endpoint.clone(), "127.0.0.1:2379")];
-        Self { folder, endpoint, names, _etcd: etcd }
+        let connection = vec![("ETCDCTL_ENDPOINTS", endpoint), ("ETCDCTL_DISCOVERY", "off".into())];
+        Self { folder, connection, names, etcd }
+    }
+
+    /// Creates a sandbox without a snapshot, for a server that the test controls.
+    fn at(endpoint: String) -> Self {
+        Self::of(TempDir::new().expect("could not create a directory"), endpoint, None)
+    }
+
+    fn etcd(&mut self) -> &mut Etcd {
+        self.etcd.as_mut().expect("the sandbox has a server")
+    }
+
+    /// Gives three members the addresses that they have in the guides.
+    fn name_members(&mut self, cluster: &Cluster) {
+        let names = ["10.0.0.4:2379", "10.0.0.5:2379", "10.0.0.6:2379"];
+        self.names.extend(cluster.members.iter().map(Etcd::address).zip(names));
+    }
+
+    /// Writes a file below the sandbox, and returns its path.
+    fn write(&self, name: &str, text: &str) -> String {
+        let path = self.folder.path().join(name.trim_start_matches('/'));
+        fs::create_dir_all(path.parent().expect("a file has a directory"))
+            .expect("could not create a directory");
+        fs::write(&path, text).expect("could not write a file");
+        path.display().to_string()
     }
 
     /// Runs a command in bash. If it is still running after `time`, it is killed, and the status is 124.
@@ -98,14 +130,12 @@ impl Sandbox {
         let path = std::env::var("PATH").unwrap_or_default();
         let programs = self.folder.path().join("bin");
         let seconds = time.as_secs().to_string();
-        Run::program(Path::new("timeout"), ["-k", "5", &seconds, "bash", "-c", line])
+        let run = Run::program(Path::new("timeout"), ["-k", "5", &seconds, "bash", "-c", line])
             .inside(self.folder.path())
             .deadline(time + Duration::from_secs(10))
             .env("PATH", format!("{}:{path}", programs.display()))
-            .env("HOME", self.folder.path())
-            .env("ETCDCTL_ENDPOINTS", &self.endpoint)
-            .env("ETCDCTL_DISCOVERY", "off")
-            .outcome()
+            .env("HOME", self.folder.path());
+        self.connection.iter().fold(run, |run, (name, value)| run.env(name, value)).outcome()
     }
 
     /// Runs the commands of an example until one fails.
@@ -160,8 +190,10 @@ fn every_help_example_works() {
         line if line.contains("user grant-role") || line.contains("context use") => 1,
         _ => 2,
     };
-    let runs_here =
-        |path: &str, line: &str| !path.contains("downgrade") && !needs_cluster(path, line);
+    // Downgrades and authentication would affect the other examples.
+    let runs_here = |path: &str, line: &str| {
+        !path.contains("downgrade") && !path.contains(" auth ") && !needs_cluster(path, line)
+    };
     let mut lines: Vec<_> = examples.iter().filter(|(path, line)| runs_here(path, line)).collect();
     lines.sort_by_key(|(_, line)| rank(line));
     let mut failures = Vec::new();
@@ -235,11 +267,6 @@ fn the_guide_to_kubernetes_objects_works() {
 }
 
 #[test]
-fn the_guide_to_backup_and_restore_works() {
-    run_page("backup-and-restore.md");
-}
-
-#[test]
 fn the_guide_to_history_works() {
     run_page("history-and-undo.md");
 }
@@ -271,14 +298,8 @@ fn the_guide_to_comparing_works() {
     let mut sandbox = Sandbox::of(folder, cluster.members[0].address(), None);
     let restore = "etcdctl snapshot restore backup.db --data-dir default.etcd";
     assert_eq!(sandbox.shell(restore, Duration::from_secs(30)).status, 0);
-    let names = ["10.0.0.4:2379", "10.0.0.5:2379", "10.0.0.6:2379"];
-    sandbox.names = cluster.members.iter().map(Etcd::address).zip(names).collect();
-    run_commands("compare.md", &sandbox);
-}
-
-#[test]
-fn the_guide_to_free_space_works() {
-    run_page("space.md");
+    sandbox.name_members(&cluster);
+    Guide::open("compare.md").finish(&sandbox);
 }
 
 /// Returns the causes of errors that the guide to troubleshooting explains.
@@ -319,105 +340,9 @@ fn the_guide_to_migrating_works() {
     run_page("migrating.md");
 }
 
-#[test]
-fn the_guide_to_maintenance_ends_a_nospace_incident_and_its_cron_job_runs() {
-    let cluster = crate::operate::full_cluster(servers::any());
-    let folder = TempDir::new().expect("could not create a directory");
-    let sandbox = Sandbox::of(folder, cluster.endpoints(), None);
-    run_commands("maintenance.md", &sandbox);
-    let page =
-        fs::read_to_string(project().join("docs/maintenance.md")).expect("could not read a page");
-    let args = page
-        .lines()
-        .find_map(|line| line.trim().strip_prefix("args: "))
-        .expect("the page has a line with arguments");
-    let args: Vec<String> = serde_json::from_str(args).expect("the arguments are a JSON array");
-    let outcome = sandbox.shell(&format!("etcdctl {}", args.join(" ")), Duration::from_secs(60));
-    assert!(outcome.text().ends_with("no active alarms\n"), "{outcome}");
-}
-
-/// Runs the `console` blocks of a page in one sandbox, and compares their output. `…` matches any text within a line,
-/// or any number of lines if it is on a line of its own.
+/// Runs the commands of a guide on a server with the keys of a Kubernetes cluster.
 fn run_page(name: &str) {
     if let Some(sandbox) = Sandbox::start() {
-        run_commands(name, &sandbox);
+        Guide::open(name).finish(&sandbox);
     }
-}
-
-fn run_commands(name: &str, sandbox: &Sandbox) {
-    let text =
-        fs::read_to_string(project().join("docs").join(name)).expect("could not read a page");
-    let blocks = console_blocks(&text);
-    assert!(!blocks.is_empty(), "{name} has no commands");
-    for block in &blocks {
-        run_block(name, block, sandbox);
-    }
-}
-
-/// Returns the `console` blocks of a page. Their commands start with `$`.
-pub fn console_blocks(page: &str) -> Vec<String> {
-    let blocks = page.split("```console\n").skip(1).map(|block| {
-        let (block, _) = block.split_once("```").expect("the block is closed");
-        // Blocks in lists are indented.
-        let indent = block.len() - block.trim_start_matches(' ').len();
-        let lines = block.lines().map(|line| line.get(indent..).unwrap_or_default());
-        lines.collect::<Vec<_>>().join("\n").trim_end().to_owned()
-    });
-    blocks.collect()
-}
-
-/// Runs the commands of a block, and compares their output.
-pub fn run_block(page: &str, block: &str, sandbox: &Sandbox) {
-    for command in format!("\n{block}").split("\n$ ").skip(1) {
-        let mut lines = command.lines();
-        let mut line = lines.next().expect("there is a command").to_owned();
-        while let Some(continued) = line.strip_suffix('\\') {
-            line = format!("{continued}{}", lines.next().expect("the command continues"));
-        }
-        let expected: Vec<&str> = lines.collect();
-        let outcome = sandbox.shell(&format!("exec 2>&1; {line}"), Duration::from_secs(60));
-        let mut printed = outcome.text();
-        for (address, name) in &sandbox.names {
-            printed = printed.replace(address, name);
-        }
-        let printed: Vec<&str> = printed.lines().collect();
-        assert!(
-            output_matches(&expected, &printed),
-            "{page}: $ {line}\nexpected:\n{}\nprinted:\n{}",
-            expected.join("\n"),
-            printed.join("\n")
-        );
-    }
-}
-
-fn output_matches(expected: &[&str], printed: &[&str]) -> bool {
-    match (expected.split_first(), printed.split_first()) {
-        (None, None) => true,
-        (Some((&"…", rest)), _) => {
-            (0..=printed.len()).any(|from| output_matches(rest, &printed[from..]))
-        }
-        (Some((pattern, rest)), Some((line, others))) => {
-            line_matches(pattern.trim_end(), line.trim_end()) && output_matches(rest, others)
-        }
-        _ => false,
-    }
-}
-
-/// Returns whether a line matches a pattern with `…`.
-fn line_matches(pattern: &str, line: &str) -> bool {
-    let Some((before, after)) = pattern.split_once('…') else { return pattern == line };
-    let Some(rest) = line.strip_prefix(before) else { return false };
-    rest.char_indices()
-        .map(|(at, _)| at)
-        .chain([rest.len()])
-        .any(|at| line_matches(after, &rest[at..]))
-}
-
-#[test]
-fn ellipsis_matches_any_text() {
-    assert!(line_matches("a … c", "a b c") && line_matches("…", "") && !line_matches("a…c", "abd"));
-    assert!(
-        output_matches(&["a", "…", "d"], &["a", "b", "c", "d"])
-            && !output_matches(&["a"], &["a", "b"])
-    );
 }
