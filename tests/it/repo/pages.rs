@@ -14,8 +14,9 @@ fn pages(folder: &Path) -> Vec<PathBuf> {
 /// Returns the names and texts of the pages in `docs/`.
 fn guides() -> Vec<(String, String)> {
     let pages = pages(&project().join("docs"));
-    let named =
-        pages.iter().map(|page| (page.file_name().unwrap().display().to_string(), text(page)));
+    let named = pages.iter().map(|page| {
+        (page.file_name().expect("a file has a name").display().to_string(), text(page))
+    });
     named.filter(|(name, _)| name != "README.md").collect()
 }
 

@@ -16,10 +16,10 @@ impl Checkout {
     fn new() -> Self {
         let folder = Folder::new();
         for name in ["scripts", "bin"] {
-            fs::create_dir(folder.path(name)).unwrap();
+            fs::create_dir(folder.path(name)).expect("could not create a directory");
         }
         for name in ["scripts/demo", "scripts/dependencies", "tests"] {
-            symlink(project().join(name), folder.path(name)).unwrap();
+            symlink(project().join(name), folder.path(name)).expect("could not create a link");
         }
         Self(folder)
     }
@@ -35,7 +35,7 @@ impl Checkout {
 
     fn fake(&self, name: &str, script: &str) {
         let path = self.0.write(&format!("bin/{name}"), format!("#!/bin/sh\n{script}\n"));
-        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).expect("could not set a mode");
     }
 }
 
