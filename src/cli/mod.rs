@@ -1,6 +1,8 @@
 //! The command line: parses arguments and environment variables, and runs the command.
 
 mod api_v2;
+mod missing;
+mod synonyms;
 mod utility;
 
 use std::borrow::Cow;
@@ -79,7 +81,10 @@ pub fn run(program: &OsStr, args: &[OsString], vars: &[(OsString, OsString)]) ->
         // Of two errors, the first one on the line is reported.
         let error = match parsed {
             Err(fault) if fault.is_value => fault.error,
-            _ => add_flag_hint(api_v2::add_replacement_hint(wrong, args), name, &line.path),
+            _ => {
+                let error = synonyms::explain(wrong, command_of(name), &line.path, args);
+                api_v2::add_replacement_hint(error, args)
+            }
         };
         return Err(cmd::with_status(&line.path, args, error));
     }
@@ -89,16 +94,19 @@ pub fn run(program: &OsStr, args: &[OsString], vars: &[(OsString, OsString)]) ->
             Some(word) if !line.path.is_empty() => {
                 let (root, word) = (command_of(name), word.to_string_lossy());
                 let error = grammar::unknown(root, &line.path, reference_names(name), &word);
-                Err(add_flag_hint(error, name, &line.path))
+                Err(synonyms::explain(error, root, &line.path, args))
             }
             _ => help::print(command_of(name), &line.path, line.details),
         };
     }
-    let failed = |fault: ParseError| cmd::with_status(&line.path, args, fault.error);
+    let explained = |error| missing::explain(error, &description(name, args), &line);
+    let failed = |ParseError { error, is_value }| {
+        cmd::with_status(&line.path, args, if is_value { error } else { explained(error) })
+    };
     let (cli, environment) = parsed.map_err(failed)?;
     let mut cx = context(name, cli.global, environment);
     cx.dash = line.dash;
-    cmd::run(cli.command, &mut cx)
+    cmd::run(cli.command, &mut cx).map_err(explained)
 }
 
 /// Returns the value of `--color`, which also applies to help and to errors about the rest of the line.
@@ -236,22 +244,6 @@ fn parse(
             Ok((with_given(cli), environment(error)))
         }
     }
-}
-
-/// Adds a hint to the error about an unknown subcommand of `snapshot` if a command with this name reads snapshot files.
-fn add_flag_hint(error: Error, program: ProgramName, path: &[String]) -> Error {
-    let typed =
-        error.message().strip_prefix("unknown command \"").and_then(|rest| rest.split_once('"'));
-    let Some((word, _)) = typed.filter(|_| path == ["snapshot"]) else { return error };
-    let name = if word == "extract" { "export" } else { word };
-    let reads_files = |command: &clap::Command| {
-        command.get_arguments().any(|arg| arg.get_long() == Some("snapshot"))
-    };
-    if command_of(program).find_subcommand(name).is_some_and(reads_files) {
-        let hint = format!("use `etcdctl {name} --snapshot FILE`");
-        return error.hint(hint);
-    }
-    error
 }
 
 /// Converts the message `invalid argument "x" for "--hex" flag: …` to one about the environment variable.

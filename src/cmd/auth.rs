@@ -23,6 +23,9 @@ enum Auth {
         none: Vec<String>,
     },
     /// Enable authentication
+    ///
+    /// Create the user root first, with `etcdctl user add root`; this command grants it the role root. From then on, every
+    /// client needs a password, or a certificate whose common name is a user. That includes Kubernetes API servers.
     #[command(override_usage = "etcdctl auth enable")]
     Enable {
         /// Refused, as by the official client
@@ -64,7 +67,7 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
                 cluster.user_grant_role("root".to_owned(), "root".to_owned()).await?;
                 enabled = cluster.auth_enable().await;
             }
-            enabled?;
+            enabled.map_err(explain_missing_root)?;
             output::print_text("Authentication Enabled\n")
         }
         Auth::Status { .. } => {
@@ -72,4 +75,11 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
             cx.print(&Reply::AuthStatus(answer))
         }
     }
+}
+
+fn explain_missing_root(error: Error) -> Error {
+    if error.message() != "etcdserver: root user does not exist" {
+        return error;
+    }
+    error.hint("create it with `etcdctl user add root`, then enable authentication again")
 }

@@ -11,6 +11,7 @@ use crate::go::duration::GoDuration;
 use crate::output::Format;
 use crate::reply::Reply;
 use crate::request::{Compare, Put};
+use crate::terminal;
 
 /// Put a key-value pair into the store
 ///
@@ -76,6 +77,9 @@ const CLEANUP: Duration = Duration::from_secs(1);
 pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
     let ttl = args.ttl()?;
     let conditions = args.conditions()?;
+    if let Request { key: Some(_), value: None, ignore_value: false, .. } = args.request {
+        terminal::announce_input("the value", "end with Ctrl-D");
+    }
     let mut put = args.request.read(&mut std::io::stdin().lock())?;
     let mut out = cx.output(&Format::WITHOUT_RAW)?;
     let cluster = cx.cluster().await?;

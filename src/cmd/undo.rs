@@ -17,6 +17,9 @@ use crate::reply::Version;
 use crate::request::{History, RangeEnd};
 use crate::source::Source;
 
+const BACKUP_HINT: &str =
+    "import an older version from a backup: etcdctl import FILE --prefix KEY --overwrite";
+
 /// Restore an earlier version of a key
 ///
 /// Writes the value that KEY had before its latest change, or deletes KEY if that change created it. With --to-rev, keys
@@ -80,7 +83,8 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
         let changed_at = pair.mod_revision;
         (changed_at - 1, latest, Some(changed_at).filter(|_| deleted))
     };
-    let input = Source::Cluster(&cluster).pin(&key, revision, false).await?;
+    let input =
+        Source::Cluster(&cluster).pin(&key, revision, false).await.map_err(explain_compaction)?;
     let selection = args.filter.selection(key, end);
     let job = Job {
         name: "the cluster".to_owned(),
@@ -99,6 +103,15 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
     Box::pin(apply::run(&job, &args.flags, &mut out, cx)).await
 }
 
+/// Replaces the advice to read a later revision, which does not have the wanted version.
+fn explain_compaction(error: Error) -> Error {
+    if error.message().ends_with("required revision has been compacted") {
+        error.hint(BACKUP_HINT)
+    } else {
+        error
+    }
+}
+
 /// Returns the latest change of a key, and the revision of the cluster at which it was the latest.
 async fn latest_change(cluster: &Cluster, key: &[u8]) -> Result<(Version, i64)> {
     let latest = History {
@@ -112,7 +125,8 @@ async fn latest_change(cluster: &Cluster, key: &[u8]) -> Result<(Version, i64)> 
     let mut past = cluster.past(latest, &follower).await?;
     match past.next().await? {
         Some(version) => Ok((version, past.header.revision)),
-        None => Err(Error::failure(format!("no version of {} is kept", quote(key)))
-            .hint("import an older version from a backup: etcdctl import FILE --prefix KEY")),
+        None => {
+            Err(Error::failure(format!("no version of {} is kept", quote(key))).hint(BACKUP_HINT))
+        }
     }
 }

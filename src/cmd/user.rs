@@ -232,6 +232,7 @@ fn print_done(
 async fn password(name: &Bytes, interactive: bool) -> Result<Secret> {
     if !interactive {
         let failed = |why: &dyn Display| Error::bad_args(format!("failed to ask password: {why}"));
+        crate::terminal::announce_input("the password", "end with Enter");
         let line = input::raw().and_then(|mut stdin| secret::read_line(&mut stdin));
         let line = line.map_err(|err| failed(&err))?;
         // Like the official client, accepts an empty password here.

@@ -201,7 +201,8 @@ pub fn usage(root: &Command, path: &[String]) -> String {
 }
 
 /// Returns the name of the program, followed by those of the commands.
-fn program(root: &Command, path: &[String]) -> String {
+#[must_use]
+pub fn program(root: &Command, path: &[String]) -> String {
     path.iter().fold(root.get_name().to_owned(), |line, name| format!("{line} {name}"))
 }
 

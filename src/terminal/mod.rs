@@ -96,6 +96,13 @@ pub fn eprint_line(text: &str) {
     eprint(text, '\n');
 }
 
+/// Says that `what` is read from standard input, if a person would otherwise wait for a program that waits for them.
+pub fn announce_input(what: &str, how_to_end: &str) {
+    if is_interactive(io::stdin()) && is_interactive(io::stderr()) {
+        eprint_line(&format!("reading {what} from standard input; {how_to_end}"));
+    }
+}
+
 /// Prints a question like [`eprint_line`], and leaves the line open for the answer.
 pub fn eprint_prompt(text: &str) {
     eprint(text, ' ');

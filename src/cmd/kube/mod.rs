@@ -267,6 +267,7 @@ fn contents(file: Option<&Path>) -> Result<Vec<u8>> {
         let read = File::open(path).and_then(|mut file| file.read_to_end(&mut bytes));
         (path.display().to_string(), read)
     } else {
+        crate::terminal::announce_input("the object", "end with Ctrl-D");
         let read = crate::input::raw().and_then(|mut input| input.read_to_end(&mut bytes));
         ("standard input".to_owned(), read)
     };

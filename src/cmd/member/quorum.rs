@@ -79,7 +79,11 @@ pub async fn confirm(change: Change, cx: &mut Context) -> Result<bool> {
     if change == Change::Add {
         output::warn(LEARNER_HINT);
     }
-    if voters.loses_quorum() {
+    if voters.voters == 0 {
+        confirm::ask(
+            "this is the only voting member, and a cluster cannot run without one. Continue?",
+        )?;
+    } else if voters.loses_quorum() {
         confirm::ask(&format!("{voters}: writes stop until more do. Continue?"))?;
     } else {
         output::warn(&voters.to_string());

@@ -17,6 +17,7 @@ use crate::input::{self, Lines};
 use crate::output::{self, Format};
 use crate::reply::Reply;
 use crate::request::{Operation, Txn};
+use crate::terminal;
 use crate::text::Decoder;
 
 use self::line::Line;
@@ -68,6 +69,9 @@ pub(crate) async fn run(args: Args, cx: &mut Context) -> Result<()> {
     let cluster = cx.cluster().await?;
     // Like the official client, logs in before reading the first line.
     cluster.login().await?;
+    if !args.interactive && args.file.is_none_or(|path| path == Path::new("-")) {
+        terminal::announce_input("three sections", "an empty line ends each");
+    }
     let mut txn = Txn::default();
     script.begin("compares:")?;
     while let Some(line) = script.next_line()? {
