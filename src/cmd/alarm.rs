@@ -17,14 +17,25 @@ pub struct Args {
 #[derive(Debug, clap::Subcommand)]
 enum Alarm {
     /// Disarm all alarms
-    #[command(override_usage = "etcdctl alarm disarm")]
+    #[command(
+        override_usage = "etcdctl alarm disarm",
+        after_help = "\
+            # Allow writes again after space was freed, and check that no alarm returns\n\
+            etcdctl alarm disarm\n\
+            etcdctl alarm list"
+    )]
     Disarm {
         /// Refused, as by the official client
         #[arg(hide = true)]
         none: Vec<String>,
     },
     /// List the active alarms
-    #[command(override_usage = "etcdctl alarm list")]
+    #[command(
+        override_usage = "etcdctl alarm list",
+        after_help = "\
+            # Check for NOSPACE and CORRUPT; no output means no alarm\n\
+            etcdctl alarm list"
+    )]
     List {
         /// Refused, as by the official client
         #[arg(hide = true)]

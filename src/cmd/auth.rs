@@ -16,7 +16,12 @@ pub struct Args {
 #[derive(Debug, clap::Subcommand)]
 enum Auth {
     /// Disable authentication
-    #[command(override_usage = "etcdctl auth disable")]
+    #[command(
+        override_usage = "etcdctl auth disable",
+        after_help = "\
+            # Disable authentication, which requires the role root\n\
+            etcdctl auth disable --user root --password-file password.txt"
+    )]
     Disable {
         /// Refused, as by the official client
         #[arg(hide = true)]
@@ -26,14 +31,25 @@ enum Auth {
     ///
     /// Create the user root first, with `etcdctl user add root`; this command grants it the role root. From then on, every
     /// client needs a password, or a certificate whose common name is a user. That includes Kubernetes API servers.
-    #[command(override_usage = "etcdctl auth enable")]
+    #[command(
+        override_usage = "etcdctl auth enable",
+        after_help = "\
+            # Create the user root, and enable authentication\n\
+            etcdctl user add root --interactive=false < password.txt\n\
+            etcdctl auth enable"
+    )]
     Enable {
         /// Refused, as by the official client
         #[arg(hide = true)]
         none: Vec<String>,
     },
     /// Print the authentication status
-    #[command(override_usage = "etcdctl auth status")]
+    #[command(
+        override_usage = "etcdctl auth status",
+        after_help = "\
+            # Check whether authentication is enabled\n\
+            etcdctl auth status --user root --password-file password.txt"
+    )]
     Status {
         /// Refused, as by the official client
         #[arg(hide = true)]

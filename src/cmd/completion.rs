@@ -7,7 +7,7 @@ use crate::output;
 /// Print a shell completion script
 #[derive(Debug, clap::Args)]
 #[command(
-    override_usage = "etcdctl completion bash|zsh|fish|powershell",
+    override_usage = "etcdctl completion SHELL",
     after_help = "\
         # Load completion into the current bash\n\
         source <(etcdctl completion bash)\n\
@@ -16,7 +16,7 @@ use crate::output;
         etcdctl completion fish > ~/.config/fish/completions/etcdctl.fish"
 )]
 pub struct Args {
-    /// Shell: bash, zsh, fish or powershell
+    /// One of bash, zsh, fish or powershell
     shell: Vec<String>,
 }
 
@@ -30,7 +30,7 @@ pub const SCRIPTS: [(&str, &str); 4] = [
 
 pub fn run(args: &Args, cx: &Context) -> Result<()> {
     let program = cx.program;
-    let usage = format!("\nUsage: {program} completion bash|zsh|fish|powershell");
+    let usage = format!("\nUsage: {program} completion SHELL");
     let [shell] = args.shell.as_slice() else {
         let words = format!("accepts 1 arg(s), received {}", args.shell.len());
         return Err(Error::failure(words).usage(usage));

@@ -20,7 +20,12 @@ pub struct Args {
 #[derive(Debug, clap::Subcommand)]
 enum Verb {
     /// List all contexts and mark the current one
-    #[command(override_usage = "etcdctl context list")]
+    #[command(
+        override_usage = "etcdctl context list",
+        after_help = "\
+            # Find out which context is the current one\n\
+            etcdctl context list"
+    )]
     List,
     /// Print a context, with secrets masked
     #[command(

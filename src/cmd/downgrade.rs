@@ -17,7 +17,13 @@ pub struct Args {
 #[derive(Debug, clap::Subcommand)]
 enum Downgrade {
     /// Cancel the downgrade job
-    #[command(override_usage = "etcdctl downgrade cancel")]
+    #[command(
+        override_usage = "etcdctl downgrade cancel",
+        after_help = "\
+            # Start a downgrade, and cancel it before any member is replaced\n\
+            etcdctl downgrade enable 3.6.0\n\
+            etcdctl downgrade cancel"
+    )]
     Cancel {
         /// Accepted and ignored, as by the official client
         #[arg(hide = true)]
@@ -33,6 +39,7 @@ enum Downgrade {
     )]
     Enable {
         /// Target version, such as 3.6.0
+        #[arg(value_name = "VERSION")]
         target: Vec<Bytes>,
     },
     /// Check whether the cluster can be downgraded
@@ -45,6 +52,7 @@ enum Downgrade {
     )]
     Validate {
         /// Target version, such as 3.6.0
+        #[arg(value_name = "VERSION")]
         target: Vec<Bytes>,
     },
 }

@@ -21,8 +21,6 @@ const NAMESPACE_HINT: &str =
 ///
 /// Prints the lines that match, each with its key. Kubernetes objects are searched as YAML. PATTERN is a regular
 /// expression.
-///
-/// The exit status is 0 if something matches, 1 if nothing does, and 2 on errors or if no key is selected.
 #[derive(Debug, clap::Args)]
 #[command(
     override_usage = "etcdctl grep [flags] PATTERN [PREFIX]",

@@ -79,7 +79,12 @@ enum Lease {
         once: bool,
     },
     /// List all active leases
-    #[command(override_usage = "etcdctl lease list")]
+    #[command(
+        override_usage = "etcdctl lease list",
+        after_help = "\
+            # List the IDs of all leases\n\
+            etcdctl lease list"
+    )]
     List {
         /// Accepted and ignored, as by the official client
         #[arg(hide = true)]

@@ -41,7 +41,7 @@ use crate::terminal::{self, SignalListener};
 )]
 pub struct Args {
     /// Name of the lock, then the command and its arguments
-    #[arg(value_name = "NAME")]
+    #[arg(value_name = "NAME [COMMAND [ARG...]]")]
     words: Vec<OsString>,
     /// TTL of the lock's lease, in seconds
     #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = arg::int)]

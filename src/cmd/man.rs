@@ -36,16 +36,21 @@ const CONTEXTS: (&str, &str) = (
 pub fn run(args: &Args, cx: &Context) -> Result<()> {
     let root = (cx.command_line)();
     write(&args.folder, PROGRAM, |out| main_page(root, out))?;
-    pages(root, PROGRAM, &args.folder)
+    pages(root, &[], &args.folder)
 }
 
-fn pages(above: &Command, above_name: &str, dir: &Path) -> Result<()> {
-    for command in visible(above) {
-        let name = format!("{above_name}-{}", command.get_name());
-        write(dir, &name, |out| page(command, &name, above_name, out))?;
-        pages(command, &name, dir)?;
+fn pages(group: &Command, group_path: &[String], dir: &Path) -> Result<()> {
+    for command in visible(group) {
+        let path = [group_path, &[command.get_name().to_owned()]].concat();
+        let shown = help::with_inherited(command, group);
+        write(dir, &page_name(&path), |out| page(&shown, &path, out))?;
+        pages(command, &path, dir)?;
     }
     Ok(())
+}
+
+fn page_name(path: &[String]) -> String {
+    format!("{PROGRAM}-{}", path.join("-"))
 }
 
 fn write(
@@ -72,12 +77,13 @@ fn main_page(root: &Command, out: &mut Vec<u8>) -> io::Result<()> {
     let command = Command::new(PROGRAM)
         .about("client for etcd clusters and snapshots")
         .long_about(DESCRIPTION)
+        .after_help(help::FIRST_STEPS)
         .override_usage("etcdctl COMMAND [flags]")
         .disable_help_flag(true)
         .args(flags.map(shown).chain([help]));
     begin(&command, PROGRAM, out)?;
     commands(root, PROGRAM, out)?;
-    examples(root, out)?;
+    examples(&command, out)?;
     for topic in &topics::ALL {
         section(out, topic.title)?;
         for paragraph in topic.text.split("\n\n") {
@@ -99,7 +105,8 @@ fn main_page(root: &Command, out: &mut Vec<u8>) -> io::Result<()> {
 }
 
 /// Writes the page of a command.
-fn page(command: &Command, name: &str, above: &str, out: &mut Vec<u8>) -> io::Result<()> {
+fn page(command: &Command, path: &[String], out: &mut Vec<u8>) -> io::Result<()> {
+    let name = &page_name(path);
     let own = command
         .clone()
         .name(name.to_owned())
@@ -109,17 +116,19 @@ fn page(command: &Command, name: &str, above: &str, out: &mut Vec<u8>) -> io::Re
     begin(&own, name, out)?;
     commands(command, name, out)?;
     examples(command, out)?;
-    for (title, words) in [
-        ("EXIT STATUS", "0 on success; % lists the other statuses."),
-        ("ENVIRONMENT", "Variables can set the options that apply to all commands; see %."),
-    ] {
-        section(out, title)?;
-        writeln!(out, "{}", escaped(words).replace('%', &reference(PROGRAM)))?;
+    let main_page = reference(PROGRAM);
+    section(out, "EXIT STATUS")?;
+    if !command.has_subcommands() {
+        help::statuses(path).iter().try_for_each(|status| argument(out, status))?;
+        writeln!(out, ".PP")?;
     }
+    writeln!(out, "{main_page} lists all statuses.")?;
+    section(out, "ENVIRONMENT")?;
+    writeln!(out, "Variables can set the options that apply to all commands; see {main_page}.")?;
     section(out, "SEE ALSO")?;
-    let mut others = vec![reference(PROGRAM)];
-    if above != PROGRAM {
-        others.push(reference(above));
+    let mut others = vec![main_page];
+    if let [group, _] = path {
+        others.push(reference(&format!("{PROGRAM}-{group}")));
     }
     writeln!(out, "{}", others.join(", "))
 }

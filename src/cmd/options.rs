@@ -3,11 +3,15 @@
 use crate::cmd::help;
 use crate::context::Context;
 use crate::error::Result;
-use crate::output;
 
 /// List the flags that apply to all commands
 #[derive(Debug, clap::Args)]
-#[command(override_usage = "etcdctl options")]
+#[command(
+    override_usage = "etcdctl options",
+    after_help = "\
+        # Find the flags for timeouts\n\
+        etcdctl options | grep timeout"
+)]
 pub struct Args {
     /// Accepted and ignored, as by the official client
     #[arg(hide = true)]
@@ -15,13 +19,5 @@ pub struct Args {
 }
 
 pub fn run(cx: &Context) -> Result<()> {
-    let shown = |arg: clap::Arg| {
-        let known = arg.get_id() != "help";
-        help::without_idle_default(arg).hide(!known).global(false)
-    };
-    let mut listing = clap::Command::new("etcdctl")
-        .disable_help_flag(true)
-        .help_template("These flags apply to all commands, and can be given before or after the command:\n\n{options}\n")
-        .args((cx.command_line)().get_arguments().cloned().map(shown));
-    output::print_lines(&listing.render_help().to_string())
+    help::print_options((cx.command_line)())
 }

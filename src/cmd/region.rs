@@ -76,6 +76,11 @@ impl Region {
         self.filter.selection(self.begin.clone().unwrap_or_default().0, RangeEnd::Prefix)
     }
 
+    /// Returns a function that replaces the help of `--limit`, for a command with a default of its own.
+    pub fn limit_help(help: String) -> impl Fn(clap::Arg) -> clap::Arg {
+        move |arg| if arg.get_id() == "limit" { arg.help(&help) } else { arg }
+    }
+
     /// Returns `--limit`, or else `default`.
     #[must_use]
     pub fn limit(&self, default: usize) -> usize {

@@ -67,13 +67,18 @@ enum Role {
     )]
     GrantPermission {
         /// Role name, then permission type, key and optional range end
-        #[arg(value_name = "ROLE")]
+        #[arg(value_name = "ROLE read|write|readwrite KEY [END]")]
         words: Vec<Bytes>,
         #[command(flatten)]
         extent: KeySelection,
     },
     /// List all roles
-    #[command(override_usage = "etcdctl role list")]
+    #[command(
+        override_usage = "etcdctl role list",
+        after_help = "\
+            # List the names of all roles\n\
+            etcdctl role list"
+    )]
     List {
         /// Refused, as by the official client
         #[arg(hide = true)]
@@ -91,7 +96,7 @@ enum Role {
     )]
     RevokePermission {
         /// Role name, then key and optional range end
-        #[arg(value_name = "ROLE")]
+        #[arg(value_name = "ROLE KEY [END]")]
         words: Vec<Bytes>,
         #[command(flatten)]
         extent: KeySelection,

@@ -29,6 +29,7 @@ const LIMIT: usize = 10;
 /// snapshot file or --history, also the keys whose history takes most space, deleted ones included.
 #[derive(Debug, clap::Args)]
 #[command(
+    mut_args = Region::limit_help(format!("Keys per list; 0 for no limit [default: {LIMIT}]")),
     override_usage = "etcdctl top [flags] [PREFIX]",
     after_help = "\
         # Show the largest and the most rewritten keys\n\

@@ -21,6 +21,7 @@ const BLOCK: usize = 1000;
 /// Prints the names below PREFIX, and the names below these, to a depth; below that, the number of keys.
 #[derive(Debug, clap::Args)]
 #[command(
+    mut_args = Region::limit_help(format!("Entries per prefix; 0 for no limit [default: {LIMIT}]")),
     override_usage = "etcdctl tree [flags] [PREFIX]",
     after_help = "\
         # Show what a Kubernetes cluster stores, by resource and namespace\n\

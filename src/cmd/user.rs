@@ -24,7 +24,7 @@ pub struct Args {
 enum User {
     /// Create a user
     #[command(
-        override_usage = "etcdctl user add [flags] USER|USER:PASSWORD",
+        override_usage = "etcdctl user add [flags] USER[:PASSWORD]",
         after_help = "\
             # Create a user with the password from a file\n\
             etcdctl user add alice --interactive=false < password.txt\n\
@@ -89,11 +89,16 @@ enum User {
     )]
     GrantRole {
         /// User name, then role name
-        #[arg(value_name = "USER")]
+        #[arg(value_name = "USER ROLE")]
         words: Vec<Bytes>,
     },
     /// List all users
-    #[command(override_usage = "etcdctl user list")]
+    #[command(
+        override_usage = "etcdctl user list",
+        after_help = "\
+            # List the names of all users\n\
+            etcdctl user list"
+    )]
     List {
         /// Refused, as by the official client
         #[arg(hide = true)]
@@ -129,7 +134,7 @@ enum User {
     )]
     RevokeRole {
         /// User name, then role name
-        #[arg(value_name = "USER")]
+        #[arg(value_name = "USER ROLE")]
         words: Vec<Bytes>,
     },
 }

@@ -9,7 +9,15 @@ pub const OFFICIAL: &str = "3.7.1";
 
 /// Print the version
 #[derive(Debug, clap::Args)]
-#[command(override_usage = "etcdctl version")]
+#[command(
+    override_usage = "etcdctl version",
+    after_help = "\
+        # Print the version of the official client that this one is compatible with\n\
+        etcdctl version\n\
+        \n\
+        # Also print the release and the commit of this program\n\
+        etcdctl --version"
+)]
 pub struct Args {
     /// Accepted and ignored, as by the official client
     #[arg(hide = true)]

@@ -27,8 +27,6 @@ use crate::survey::selection::Selection;
 ///
 /// Pass what to compare: --rev A..B compares two revisions of the cluster, --snapshot FILE a file with the cluster, and
 /// two --snapshot flags two files. With one file, --rev A..B compares two revisions of it.
-///
-/// The exit status is 0 if nothing differs, 1 if something does, and 2 on errors or if neither side has a selected key.
 #[derive(Debug, clap::Args)]
 #[command(
     override_usage = "etcdctl diff [flags] [KEY]",

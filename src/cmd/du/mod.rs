@@ -34,6 +34,7 @@ const LIMIT: usize = 20;
 /// numbers, separated by tabs.
 #[derive(Debug, clap::Args)]
 #[command(
+    mut_args = Region::limit_help(format!("Number of rows; 0 for no limit [default: {LIMIT} on a terminal]")),
     override_usage = "etcdctl du [flags] [PREFIX]",
     after_help = "\
         # Show the largest resources of a Kubernetes cluster\n\

@@ -1,6 +1,7 @@
 //! The `help` command.
 
 mod page;
+mod statuses;
 pub mod topics;
 
 use std::ffi::OsString;
@@ -11,8 +12,9 @@ use clap::Command;
 use self::page::Page;
 pub use self::page::{
     ARGUMENTS, Item, OPTIONS, arguments, description, examples, summary, usage, width,
-    without_idle_default,
+    with_inherited, without_idle_default,
 };
+pub use self::statuses::statuses;
 use crate::context::Context;
 use crate::error::Result;
 use crate::{color, grammar, output};
@@ -30,6 +32,7 @@ use crate::{color, grammar, output};
 )]
 pub struct Args {
     /// Command or topic
+    #[arg(value_name = "COMMAND|TOPIC")]
     topic: Vec<String>,
 }
 
@@ -70,6 +73,16 @@ pub fn print(root: &Command, path: &[String], details: bool) -> Result<()> {
     print_page(&text(root, path, details, width()))
 }
 
+/// Prints the flags that apply to all commands.
+///
+/// # Errors
+/// Standard output cannot be written.
+pub fn print_options(root: &Command) -> Result<()> {
+    let flags: Vec<_> = root.get_arguments().map(|arg| Item::of(arg, true)).collect();
+    let heading = "Flags of all commands, before or after the command:";
+    print_page(&format!("{heading}\n{}", page::list(&flags, width())))
+}
+
 fn print_page(text: &str) -> Result<()> {
     if output::is_colored() {
         return output::print_painted(&color::headings(text));
@@ -78,11 +91,13 @@ fn print_page(text: &str) -> Result<()> {
 }
 
 fn text(root: &Command, path: &[String], details: bool, width: usize) -> String {
-    if path.is_empty() {
-        return overview(root);
-    }
-    let command = grammar::command_at(root, path);
+    let Some((_, group)) = path.split_last() else { return overview(root, width) };
+    let command =
+        &with_inherited(grammar::command_at(root, path), grammar::command_at(root, group));
     let mut text = Page { command, details, width }.text();
+    if !command.has_subcommands() {
+        let _ = write!(text, "\nExit status:\n{}", page::list(&statuses(path), width));
+    }
     text.push('\n');
     text.push_str(match root.find_subcommand("options") {
         Some(_) => "Use \"etcdctl options\" for flags that apply to all commands.\n",
@@ -91,6 +106,21 @@ fn text(root: &Command, path: &[String], details: bool, width: usize) -> String 
     // The texts contain the name of the client.
     text.replace("etcdctl", root.get_name())
 }
+
+/// The examples of the program itself.
+pub const FIRST_STEPS: &str = "\
+# Diagnose the cluster; on a control-plane node, no flags are needed
+etcdctl doctor
+
+# List the keys
+etcdctl get / --prefix --keys-only
+
+# Save a backup
+etcdctl snapshot save backup.db
+
+# Connect to a remote cluster with TLS; every command takes these flags
+etcdctl doctor --endpoints https://10.0.0.4:2379 \\
+  --cacert ca.crt --cert client.crt --key client.key";
 
 /// The commands by topic.
 const GROUPS: [(&str, &[&str]); 8] = [
@@ -126,7 +156,7 @@ const UTILITY_FLAGS: &str = "Flags that apply to all commands:
   -w, --write-out <FORMAT>  Output format: simple, json, fields or table [default: simple]
 ";
 
-fn overview(root: &Command) -> String {
+fn overview(root: &Command, width: usize) -> String {
     if root.find_subcommand("options").is_none() {
         return overview_of_utility(root);
     }
@@ -134,19 +164,21 @@ fn overview(root: &Command) -> String {
         "A client for etcd clusters, snapshots and the Kubernetes objects in them.\n\n\
          Usage: etcdctl COMMAND [flags]\n",
     );
+    text.push_str(&page::example_section("Start here", FIRST_STEPS));
     for (heading, names) in GROUPS {
         let _ = write!(text, "\n{heading}:\n");
         for command in names.iter().filter_map(|name| root.find_subcommand(name)) {
             let _ = writeln!(text, "  {:<12} {}", command.get_name(), page::summary(command));
         }
     }
-    let names: Vec<&str> = topics::ALL.iter().map(|topic| topic.name).collect();
+    let topics = topics::ALL.map(|topic| Item::term(topic.name, topic.summary));
     let _ = write!(
         text,
-        "\nUse \"etcdctl COMMAND --help\" for the flags and examples of a command.\n\
+        "\nHelp topics:\n{}\n\
+         Use \"etcdctl COMMAND --help\" for the flags and examples of a command.\n\
          Use \"etcdctl options\" for flags that apply to all commands.\n\
-         Use \"etcdctl help TOPIC\" to read about {}.\n",
-        names.join(", ")
+         Use \"etcdctl help TOPIC\" to read a topic.\n",
+        page::list(&topics, width)
     );
     text
 }

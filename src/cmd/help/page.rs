@@ -1,10 +1,10 @@
 //! The layout of help: summary, usage, description, examples, then flags by group in two columns.
 
-use std::fmt::Write as _;
+use std::fmt::{Display, Write as _};
 
 use clap::builder::StyledStr;
 use clap::{Arg, ArgAction, Command};
-use textwrap::{Options, fill};
+use textwrap::{Options, WordSplitter, fill};
 
 use super::topics::Topic;
 use crate::output;
@@ -35,28 +35,26 @@ impl Page<'_> {
         if let Some(description) = description(self.command) {
             let _ = write!(text, "\n{}\n", paragraphs(&description, self.width));
         }
-        if let Some(examples) = examples(self.command) {
-            text.push_str("\nExamples:\n");
-            for line in examples.lines() {
-                let _ = writeln!(text, "{}", format!("  {line}").trim_end());
-            }
+        let examples = examples(self.command).map(|lines| example_section("Examples", &lines));
+        // Who asks about a group looks for its commands first.
+        if self.command.has_subcommands() {
+            self.sections(&mut text);
+            text.extend(examples);
+        } else {
+            text.extend(examples);
+            self.sections(&mut text);
         }
-        self.sections(&mut text);
         text
     }
 
     /// Writes subcommands, arguments and flags, with aligned descriptions.
     fn sections(&self, text: &mut String) {
         let commands = self.command.get_subcommands().filter(|command| !command.is_hide_set());
-        let commands = commands.map(|command| {
-            let names = format!("  {}", command.get_name());
-            Item { names, summary: summary(command), details: None }
-        });
+        let commands = commands.map(|command| Item::term(command.get_name(), &summary(command)));
         let mut sections = vec![("Commands", commands.collect::<Vec<_>>())];
         sections.retain(|(_, items)| !items.is_empty());
         sections.extend(arguments(self.command, self.details));
-        let names = sections.iter().flat_map(|(_, items)| items).map(|item| item.names.len());
-        let column = names.filter(|&names| names <= WIDEST_NAMES).max().unwrap_or(0) + 2;
+        let column = column(sections.iter().flat_map(|(_, items)| items));
         for (heading, items) in sections {
             let _ = write!(text, "\n{heading}:\n");
             for item in items {
@@ -64,6 +62,33 @@ impl Page<'_> {
             }
         }
     }
+}
+
+/// Returns the column at which the descriptions of items begin.
+fn column<'a>(items: impl IntoIterator<Item = &'a Item>) -> usize {
+    let names = items.into_iter().map(|item| item.names.len());
+    names.filter(|&names| names <= WIDEST_NAMES).max().unwrap_or(0) + 2
+}
+
+/// Returns items with aligned descriptions.
+pub fn list(items: &[Item], width: usize) -> String {
+    let (mut text, column) = (String::new(), column(items));
+    for item in items {
+        item.write(&mut text, column, width);
+    }
+    text
+}
+
+/// Returns examples below a heading. They are not wrapped, so that they can be copied.
+pub fn example_section(heading: &str, examples: &str) -> String {
+    format!("\n{heading}:\n{}\n", textwrap::indent(examples, "  "))
+}
+
+/// Returns a command with the flags that it inherits from its group.
+#[must_use]
+pub fn with_inherited(command: &Command, group: &Command) -> Command {
+    let inherited = group.get_arguments().filter(|arg| arg.is_global_set() && !arg.is_hide_set());
+    command.clone().args(inherited.cloned())
 }
 
 /// Heading of the positional arguments.
@@ -99,7 +124,12 @@ pub struct Item {
 }
 
 impl Item {
-    fn of(arg: &Arg, details: bool) -> Self {
+    /// Returns a term with its description.
+    pub(super) fn term(name: impl Display, meaning: &str) -> Self {
+        Self { names: format!("  {name}"), summary: meaning.to_owned(), details: None }
+    }
+
+    pub(super) fn of(arg: &Arg, details: bool) -> Self {
         let arg = &without_idle_default(arg.clone());
         let mut names = match (arg.get_short(), arg.get_long()) {
             (Some(short), Some(long)) => format!("  -{short}, --{long}"),
@@ -128,7 +158,7 @@ impl Item {
     fn write(&self, text: &mut String, column: usize, width: usize) {
         let indent = " ".repeat(column);
         let wrapped = |words: &str| {
-            fill(words, Options::new(width).initial_indent(&indent).subsequent_indent(&indent))
+            fill(words, wrapping(width).initial_indent(&indent).subsequent_indent(&indent))
         };
         let summary = wrapped(&self.summary);
         if self.names.len() + 2 > column {
@@ -161,10 +191,13 @@ pub fn description(command: &Command) -> Option<String> {
     command.get_long_about().and_then(after_summary)
 }
 
-/// Returns the examples of a command: shell commands, each after a comment.
+/// Returns the examples of a command: shell commands, each after a comment. A group has the first of each command.
 #[must_use]
 pub fn examples(command: &Command) -> Option<String> {
-    command.get_after_help().map(ToString::to_string)
+    command.get_after_help().map(ToString::to_string).or_else(|| {
+        let first = |below| examples(below)?.split("\n\n").next().map(str::to_owned);
+        command.get_subcommands().filter_map(first).reduce(|all, next| format!("{all}\n\n{next}"))
+    })
 }
 
 fn after_summary(text: &StyledStr) -> Option<String> {
@@ -179,13 +212,18 @@ pub fn without_idle_default(arg: Arg) -> Arg {
     arg.hide_default_value(idle || hidden)
 }
 
+/// Breaks lines only between words, because flags contain hyphens.
+fn wrapping<'a>(width: usize) -> Options<'a> {
+    Options::new(width).break_words(false).word_splitter(WordSplitter::NoHyphenation)
+}
+
 /// Wraps paragraphs, except for indented ones.
 fn paragraphs(text: &str, width: usize) -> String {
     let wrapped = text.split("\n\n").map(|paragraph| {
         if paragraph.starts_with("  ") {
             paragraph.to_owned()
         } else {
-            fill(&paragraph.replace('\n', " "), width)
+            fill(&paragraph.replace('\n', " "), wrapping(width))
         }
     });
     wrapped.collect::<Vec<_>>().join("\n\n")
@@ -194,14 +232,10 @@ fn paragraphs(text: &str, width: usize) -> String {
 /// Returns the text of a topic.
 pub fn topic(topic: &Topic, width: usize) -> String {
     let mut text = format!("{}\n\n{}\n", topic.title, paragraphs(topic.text, width));
-    let longest = topic.items.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
-    if longest > 0 {
-        text.push('\n');
-    }
-    for (name, meaning) in topic.items {
-        let item =
-            Item { names: format!("  {name}"), summary: (*meaning).to_owned(), details: None };
-        item.write(&mut text, longest.min(WIDEST_NAMES) + 4, width);
+    let items: Vec<_> =
+        topic.items.iter().map(|(name, meaning)| Item::term(name, meaning)).collect();
+    if !items.is_empty() {
+        let _ = write!(text, "\n{}", list(&items, width));
     }
     text
 }

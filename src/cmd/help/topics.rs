@@ -3,6 +3,8 @@
 /// A help topic.
 pub struct Topic {
     pub name: &'static str,
+    /// The line in the list of topics.
+    pub summary: &'static str,
     pub title: &'static str,
     /// The paragraphs. Indented lines are not wrapped.
     pub text: &'static str,
@@ -20,22 +22,28 @@ pub fn find(name: &str) -> Option<&'static Topic> {
 pub const ALL: [Topic; 7] = [
     Topic {
         name: "endpoints",
+        summary: "Addresses, TLS certificates and timeouts",
         title: "ENDPOINTS",
         text: "Commands contact the endpoints given by --endpoints, a comma-separated list of HOST:PORT or URLs; the default is 127.0.0.1:2379. They connect to the first endpoint that answers, and fail over to the others. An https:// endpoint uses TLS, an http:// endpoint does not; without a scheme, TLS is used if a certificate flag is given.
 
-Server certificates are verified against the CA bundle of --cacert, or against the CAs of the system. The host of the endpoint must be among the subject alternative names of the certificate, and is also sent as the server name (SNI). A certificate that is expired, not yet valid, or signed by an unknown authority is rejected. Pass --cert and --key, a client certificate and its private key, for mutual TLS.
+Server certificates are verified against the CA bundle of --cacert, or against the CAs of the system. The host of the endpoint must be among the subject alternative names of the certificate, and is also sent as the server name (SNI). A certificate that is expired, not yet valid, or signed by an unknown authority is rejected. Pass --cert and --key, a client certificate and its private key, for mutual TLS:
+
+  etcdctl endpoint health --endpoints https://10.0.0.4:2379 \\
+    --cacert ca.crt --cert client.crt --key client.key
 
 One attempt to connect is bounded by --dial-timeout. Every request, and the first contact of a stream, is retried until --command-timeout. Streams such as watch and snapshot save have no deadline unless --command-timeout is given. Keepalives detect a broken connection.",
         items: &[],
     },
     Topic {
         name: "authentication",
+        summary: "Users, passwords and tokens",
         title: "AUTHENTICATION",
         text: "Where authentication is enabled, pass a user with --user NAME. The password is prompted for, or read with --password-file; --user NAME:PASSWORD and --password show it to other users of this machine. A user can also authenticate by the common name of its client certificate, or by a JWT with --auth-jwt-token.",
         items: &[],
     },
     Topic {
         name: "contexts",
+        summary: "Named sets of connection flags",
         title: "CONTEXTS",
         text: "A context is a named set of connection flags, managed with `etcdctl context` and selected with --context, ETCDCTL_CONTEXT, or `etcdctl context use`. Contexts are stored in etcdctl/contexts.toml in the XDG configuration directory, readable by its owner only:
 
@@ -47,6 +55,7 @@ A flag on the command line takes precedence over its environment variable, then 
     },
     Topic {
         name: "discovery",
+        summary: "How a local etcd and its certificates are found",
         title: "DISCOVERY",
         text: "If no flag, environment variable or context gives an endpoint or a certificate, and the default endpoint does not accept plain text, the client looks for the etcd that runs on this machine: first in the arguments and environment of running processes, then in the certificate directories of kubeadm, k3s, RKE, RKE2, kOps, OpenShift, MicroShift and Talos. It prints the endpoint that it uses to standard error. Nothing is searched on the network.
 
@@ -55,25 +64,27 @@ A flag on the command line takes precedence over its environment variable, then 
     },
     Topic {
         name: "formats",
+        summary: "Output formats of -w",
         title: "OUTPUT FORMATS",
         text: "--write-out (-w) selects the output format. The first five are those of the official client and never change.",
         items: &[
-            ("simple", "Keys and values, a line each; the default"),
+            ("simple", "Keys and values on separate lines; the default"),
             ("json", "The server's response as JSON, with keys and values in base64"),
             ("fields", "One field per line, with quoted strings"),
             ("table", "A table"),
             ("protobuf", "The server's response as protobuf"),
             ("yaml", "A document per key, with Kubernetes objects as kubectl prints them"),
             ("jsonl", "A JSON object per line, with keys and values as text; for jq and log pipelines"),
-            ("raw", "The bytes of the values alone; get only"),
+            ("raw", "Only the bytes of the values; get only"),
         ],
     },
     Topic {
         name: "environment",
+        summary: "Environment variables",
         title: "ENVIRONMENT",
         text: "Every flag that applies to all commands can be set by an environment variable: ETCDCTL_ and the flag's name in upper case, with underscores. A flag on the command line takes precedence.",
         items: &[
-            ("ETCDCTL_ENDPOINTS", "The same as --endpoints, and so for every flag of `etcdctl options`"),
+            ("ETCDCTL_ENDPOINTS", "Default for --endpoints; every global flag has such a variable"),
             ("ETCDCTL_API", "Ignored: only version 3 of the API is supported"),
             ("ETCDCTL_DISCOVERY", "off disables discovery"),
             ("ETCDCTL_HINTS", "off removes causes and hints from errors"),
@@ -88,6 +99,7 @@ A flag on the command line takes precedence over its environment variable, then 
     },
     Topic {
         name: "statuses",
+        summary: "Exit statuses",
         title: "EXIT STATUS",
         text: "The exit statuses are those of the official client; 7 and 124 are only returned for flags and commands that it does not have. `diff`, `hashkv --compare` and `grep` exit with 0 if nothing differs or something matches, with 1 if not, and with 2 on errors.",
         items: &[

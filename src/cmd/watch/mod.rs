@@ -45,7 +45,7 @@ use crate::request::{RangeEnd, Watch};
 )]
 pub struct Args {
     /// Key, or start and end of the key range
-    #[arg(value_name = "KEY")]
+    #[arg(value_name = "KEY [RANGE_END]")]
     words: Vec<OsString>,
     #[command(flatten)]
     flags: Flags,
