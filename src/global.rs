@@ -23,7 +23,7 @@ pub struct Global {
     /// Client certificate for mutual TLS (PEM)
     #[arg(long, global = true, hide = true, value_name = "FILE", value_parser = arg::path())]
     pub cert: Option<PathBuf>,
-    /// Color help and messages; never results
+    /// Color help and messages, and diffs on a terminal
     #[arg(
         long,
         global = true,
@@ -72,7 +72,7 @@ pub struct Global {
     /// Use plain text unless a scheme or certificate is given
     #[arg(long, global = true, hide = true, value_name = "BOOL", default_value_t = true, hide_possible_values = true, action = clap::ArgAction::Set)]
     pub insecure_transport: bool,
-    /// Keepalive interval of streams, at least 10s
+    /// Keepalive interval; values below 10s count as 10s
     #[arg(long, global = true, hide = true, value_name = "DURATION", default_value = "2s", value_parser = arg::duration)]
     pub keepalive_time: GoDuration,
     /// Keepalive timeout

@@ -10,9 +10,9 @@ use crate::request::Range;
 
 /// Compact the key history up to a revision
 ///
-/// REVISION is a number, `latest`, or -N for the current revision minus N. Older versions of keys can no longer be read;
-/// the current ones are kept. Run `defrag` to return the freed space to the file system. With `latest` and -N, it is
-/// not an error if the history is that short already.
+/// REVISION is a number, `latest`, or -N for the current revision minus N. Older versions of keys can no longer be
+/// read; the current ones are kept. Run `defrag` to return the freed space to the file system. With `latest` and -N, it
+/// is not an error if that revision is already compacted.
 #[derive(Debug, clap::Args)]
 #[command(
     override_usage = "etcdctl compaction [flags] REVISION",

@@ -76,7 +76,7 @@ pub struct Args {
     /// Fail with status 7 if no key is found
     #[arg(long, help_heading = "Output")]
     pub must_exist: bool,
-    /// Sort key
+    /// Field to sort by [default: KEY]
     #[arg(
         long,
         help_heading = "Output",
@@ -84,7 +84,7 @@ pub struct Args {
         default_value = ""
     )]
     sort_by: String,
-    /// Sort order
+    /// Sort order [default: ASCEND]
     #[arg(long, help_heading = "Output", value_name = "ASCEND|DESCEND", default_value = "")]
     order: String,
     /// Read from a snapshot file, an export or a data directory

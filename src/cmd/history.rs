@@ -27,9 +27,8 @@ const WAIT: Duration = Duration::from_millis(250);
 /// Prints every version of KEY since the last compaction, the newest first. WHEN and BY are what a Kubernetes object
 /// records in its managed fields: any client may write these.
 ///
-/// Versions before the key was last created are found by replaying the history. Without --all, that is limited to
-/// 200,000 revisions: a member reads them all while writes wait, about 0.8 µs each. Of several endpoints, a follower
-/// replays.
+/// Versions before the key was last created are found by replaying the history. That blocks writes for about 0.2 s per
+/// 200,000 revisions, which is the limit without --all. With several endpoints, a follower does this.
 #[derive(Debug, clap::Args)]
 #[command(
     override_usage = "etcdctl history [flags] KEY",
@@ -113,7 +112,7 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
     }
     if found == 0 {
         let edge = past.edge().await;
-        let words = format!("no version of {:?} is kept", name_of(&args.key.0));
+        let words = args.describe_empty(edge);
         return Err(Error::failure(words).hint(nothing_found(edge, single, args.rev.is_some())));
     }
     if out.is_persons() {
@@ -131,6 +130,25 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
 }
 
 impl Args {
+    /// Returns the message for a history without any version.
+    fn describe_empty(&self, edge: Edge) -> String {
+        let key = name_of(&self.key.0);
+        let range = match (self.prefix, self.from_key) {
+            (false, false) => return format!("no version of {key:?} is kept"),
+            _ if key.is_empty() => "of any key".to_owned(),
+            (true, _) => format!("below {key}"),
+            (false, true) => format!("at or after {key}"),
+        };
+        let Revisions { first, last } = self.rev.unwrap_or_default();
+        match first.max(edge.oldest.unwrap_or(0)) {
+            _ if edge.unread > 0 || last > 0 => {
+                format!("no changes {range} in the revisions that were read")
+            }
+            0 => format!("no changes {range}"),
+            first => format!("no changes {range} since revision {first}"),
+        }
+    }
+
     /// Converts the arguments to a request.
     fn request(&self) -> Result<History> {
         let end = match (self.prefix, self.from_key) {
@@ -402,9 +420,7 @@ fn not_replayed(revisions: i64) -> String {
 fn notes(edge: Edge) -> Vec<String> {
     let mut notes = left_out(edge);
     if let Some(oldest) = edge.oldest {
-        notes.push(format!(
-            "revisions before {oldest} are compacted, except for the last version of each key"
-        ));
+        notes.push(format!("history starts at revision {oldest}"));
     }
     notes
 }

@@ -17,8 +17,7 @@ use crate::survey::selection::Selection;
 
 /// List keys and prefixes, one level at a time
 ///
-/// Prints what follows PREFIX up to the next slash, like the files and directories of a directory: keys, and the
-/// prefixes that further keys have in common. Reads as little of the key space as the server allows.
+/// Lists keys and prefixes directly below PREFIX, like ls(1). Reads as little of the key space as the server allows.
 #[derive(Debug, clap::Args)]
 #[command(
     override_usage = "etcdctl ls [flags] [PREFIX]",
@@ -41,7 +40,7 @@ pub struct Args {
     /// List the keys of all levels
     #[arg(short = 'R', long, help_heading = "Output")]
     recursive: bool,
-    /// End of a name, instead of a slash
+    /// Separator between levels
     #[arg(long, help_heading = "Output", value_name = "TEXT", default_value = "/")]
     separator: OsString,
 }

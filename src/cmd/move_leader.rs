@@ -16,7 +16,7 @@ use crate::reply::Reply;
 #[command(
     override_usage = "etcdctl move-leader MEMBER",
     after_help = "\
-        # Find out which member leads, and transfer the leadership to another\n\
+        # Find the leader, and transfer leadership to another member\n\
         etcdctl endpoint status --cluster -w table\n\
         etcdctl move-leader 8211f1d0f64f3269"
 )]

@@ -115,9 +115,7 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
     let quantiles = quantiles.map(|(name, bytes)| (name, Value::count(bytes)));
     list.end(&vec![("quantiles", Value::Object(quantiles.into()))])?;
     let [half, most, nearly_all, largest] = [half, most, nearly_all, sizes.max].map(size::bytes);
-    cx.note(&[format!(
-        "values: 50% up to {half}, 90% up to {most}, 99% up to {nearly_all}, largest {largest}"
-    )]);
+    cx.note(&[format!("value size: median {half}, p90 {most}, p99 {nearly_all}, max {largest}")]);
     Ok(())
 }
 

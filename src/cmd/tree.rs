@@ -18,7 +18,7 @@ const BLOCK: usize = 1000;
 
 /// Print keys and prefixes as a tree
 ///
-/// Prints the names below PREFIX, and the names below these, to a depth; below that, the number of keys.
+/// Prints the key hierarchy to --depth levels, then key counts.
 #[derive(Debug, clap::Args)]
 #[command(
     mut_args = Region::limit_help(format!("Entries per prefix; 0 for no limit [default: {LIMIT}]")),
@@ -36,7 +36,7 @@ pub struct Args {
     /// Number of levels
     #[arg(long, help_heading = "Output", value_name = "N", default_value = "2", value_parser = arg::uint)]
     depth: u64,
-    /// End of a name, instead of a slash
+    /// Separator between levels
     #[arg(long, help_heading = "Output", value_name = "TEXT", default_value = "/")]
     separator: OsString,
 }

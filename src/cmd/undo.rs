@@ -26,8 +26,8 @@ const BACKUP_HINT: &str =
 /// are written as they were at that revision; without it, a second undo reverts the first. Keys that are attached to a
 /// lease are not deleted. Only versions since the last compaction are available; for older ones, import a backup.
 ///
-/// If KEY is deleted, the whole history is replayed to find its last version. A member reads it while writes wait, about
-/// 0.8 µs per revision. Of several endpoints, a follower replays.
+/// If KEY is deleted, the whole history is replayed to find its last version. That blocks writes for about 0.2 s per
+/// 200,000 revisions. With several endpoints, a follower does this.
 #[derive(Debug, clap::Args)]
 #[command(
     override_usage = "etcdctl undo [flags] KEY",

@@ -305,7 +305,7 @@ fn alert_cause(alert: AlertDescription, notes: &HandshakeInfo) -> TlsCause {
         A::UnknownCA => Rejected("it is signed by a CA that the server does not trust"),
         A::CertificateExpired => Rejected("it has expired or is not valid yet"),
         A::CertificateRevoked => Rejected("it has been revoked"),
-        A::BadCertificate => Rejected("it is not for clients, or not a name the server wants"),
+        A::BadCertificate => Rejected("it lacks clientAuth, or its name is not allowed"),
         A::UnsupportedCertificate => Rejected("its kind is not supported there"),
         A::CertificateUnknown | A::AccessDenied => Rejected("no reason is given"),
         A::DecryptError => Rejected("its signature is not accepted"),

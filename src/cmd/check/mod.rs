@@ -42,7 +42,7 @@ enum Check {
         size: Size,
         /// Prefix of the test keys
         ///
-        /// No key may have it yet.
+        /// Must be unused.
         #[arg(long, value_name = "PREFIX", default_value = "/etcdctl-check-perf/")]
         prefix: Bytes,
     },
@@ -61,7 +61,7 @@ enum Check {
         size: Size,
         /// Prefix of the test keys
         ///
-        /// No key may have it yet.
+        /// Must be unused.
         #[arg(long, value_name = "PREFIX", default_value = "/etcdctl-check-datascale/")]
         prefix: Bytes,
     },

@@ -26,7 +26,7 @@ const GATE_TIMEOUT: Duration = Duration::from_secs(60);
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub struct Flags {
-    /// Defragment only members for which this holds
+    /// Defragment only members that match this condition
     ///
     /// A condition on dbSize, dbSizeInUse, dbSizeFree, dbQuota (bytes) and dbQuotaUsage (a share), with numbers such as
     /// 100Mi, 2GB and 80%, arithmetic, comparisons, &&, || and !: 'dbSizeFree > 100Mi || dbQuotaUsage > 80%'.
@@ -35,19 +35,21 @@ pub struct Flags {
     /// Defragment only these members: IDs, names or URLs
     #[arg(long, help_heading = HEADING, value_name = "MEMBER,…", value_delimiter = ',')]
     only: Vec<Bytes>,
-    /// Transfer the leadership of the leader first [default: true]
+    /// Transfer leadership before the leader's turn [default: true]
     #[arg(long, help_heading = HEADING, value_name = "BOOL", hide_possible_values = true, action = clap::ArgAction::Set)]
     move_leader: Option<bool>,
     /// Pause between two members
     #[arg(long, help_heading = HEADING, value_name = "DURATION", default_value = "0s", value_parser = arg::duration)]
     wait_between: GoDuration,
-    /// Time for the other members to be healthy and in sync [default: 1m]
+    /// How long to wait until the other members are healthy and in sync
+    ///
+    /// The default is 1m.
     #[arg(long, help_heading = HEADING, value_name = "DURATION", value_parser = arg::duration)]
     gate_timeout: Option<GoDuration>,
-    /// Continue with the next member after a failure
+    /// Continue with the next member after a failure [default: false]
     #[arg(long, help_heading = HEADING, value_name = "BOOL", hide_possible_values = true, action = clap::ArgAction::Set)]
     continue_on_error: Option<bool>,
-    /// Accept that requests wait, with one or two voting members
+    /// Accept downtime in a cluster of one or two voting members
     ///
     /// Two voting members are refused without this flag, because a quorum needs both. A single one only causes a warning.
     #[arg(long, help_heading = HEADING)]

@@ -22,8 +22,8 @@ use crate::survey::selection::Selection;
 
 /// Compare revisions, snapshot files or the cluster
 ///
-/// Prints the keys whose values differ: A is added, M is modified, D is deleted. A single KEY is printed as a unified
-/// diff at once. Without KEY, all keys are compared.
+/// Prints the keys whose values differ: A is added, M is modified, D is deleted. For a single KEY, prints a unified
+/// diff. Without KEY, all keys are compared.
 ///
 /// Pass what to compare: --rev A..B compares two revisions of the cluster, --snapshot FILE a file with the cluster, and
 /// two --snapshot flags two files. With one file, --rev A..B compares two revisions of it.

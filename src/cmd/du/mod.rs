@@ -52,7 +52,7 @@ const LIMIT: usize = 20;
 pub struct Args {
     #[command(flatten)]
     region: Region,
-    /// What rows are grouped by
+    /// Field to group by
     #[arg(
         long,
         help_heading = "Output",
@@ -60,10 +60,10 @@ pub struct Args {
         default_value = "prefix"
     )]
     by: Grouping,
-    /// Number of levels; 0 for the total alone
+    /// Number of levels; 0 for only the total
     #[arg(long, help_heading = "Output", value_name = "N", default_value = "1", value_parser = arg::uint)]
     depth: u64,
-    /// Sort order
+    /// Column to sort by [default: bytes; keys with --keys-only]
     #[arg(long, help_heading = "Output", value_name = "bytes|history|keys|name")]
     sort: Option<Order>,
     /// Include the history of a cluster's keys
@@ -74,7 +74,7 @@ pub struct Args {
     /// Count keys without reading their values
     #[arg(long, help_heading = "Output")]
     keys_only: bool,
-    /// End of a prefix, instead of a slash
+    /// Separator between levels
     #[arg(long, help_heading = "Output", value_name = "TEXT", default_value = "/")]
     separator: OsString,
 }

@@ -220,7 +220,7 @@ impl Report {
                     total.history_rows, total.tombstones
                 ));
                 notes.push(format!(
-                    "file {} = live {} + history {} + pages' overhead, other buckets {} + free {}",
+                    "file {} = live {} + history {} + overhead {} + free {}",
                     bytes(*size),
                     bytes(usage.live_bytes),
                     bytes(usage.history_bytes),

@@ -99,7 +99,7 @@ enum Command {
         /// Can be repeated.
         #[arg(long, value_name = "PATH", value_parser = arg::path())]
         snapshot: Vec<PathBuf>,
-        /// Do not ask before each member is hashed many times
+        /// Skip the confirmation before members are hashed repeatedly
         #[arg(long)]
         yes: bool,
         /// Stop a comparison after this time, with exit status 124

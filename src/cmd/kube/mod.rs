@@ -52,7 +52,7 @@ enum Kube {
         /// Form of the input; detected if omitted
         #[arg(long, value_name = "raw|hex|base64|json|fields")]
         input: Option<InputFormat>,
-        /// Key of the value, which AES-GCM and KMS authenticate
+        /// etcd key of the value; needed to decrypt AES-GCM and KMS
         #[arg(long, value_name = "KEY")]
         key: Option<Bytes>,
         #[command(flatten)]

@@ -41,7 +41,7 @@ pub struct Args {
     name: String,
     /// All members with their peer URLs: NAME=URL,...
     ///
-    /// Without this flag, `default=http://localhost:2380`.
+    /// The default is `default=http://localhost:2380`.
     #[arg(
         hide_default_value = true,
         long,
@@ -55,7 +55,7 @@ pub struct Args {
     initial_cluster_token: String,
     /// Peer URLs of the restored member
     ///
-    /// Without this flag, `http://localhost:2380`.
+    /// The default is `http://localhost:2380`.
     #[arg(
         hide_default_value = true,
         long,
@@ -78,7 +78,7 @@ pub struct Args {
     #[arg(long, help_heading = "Revisions")]
     mark_compacted: bool,
     /// Accepted and ignored
-    #[arg(long, value_name = "BYTES", default_value = "10737418240", value_parser = arg::uint)]
+    #[arg(long, value_name = "BYTES", default_value = "10737418240", hide_default_value = true, value_parser = arg::uint)]
     initial_memory_map_size: u64,
 }
 

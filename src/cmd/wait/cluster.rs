@@ -36,7 +36,7 @@ pub struct Args {
         hide_possible_values = true
     )]
     conditions: Vec<Condition>,
-    /// Wait also until N voting members respond
+    /// Also wait until N voting members respond
     #[arg(long, value_name = "N")]
     members: Option<usize>,
     #[command(flatten)]

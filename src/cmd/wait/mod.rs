@@ -55,7 +55,7 @@ enum Command {
 struct Limit {
     /// Stop waiting after this time, with exit status 124
     ///
-    /// 0s checks once. A negative time is no limit.
+    /// 0s checks once. A negative value waits forever.
     #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = arg::duration, allow_hyphen_values = true)]
     timeout: GoDuration,
 }
