@@ -1,4 +1,4 @@
-//! Colors for help and messages.
+//! Colors for help, messages and diffs.
 
 use std::ffi::OsString;
 use std::str::FromStr;
@@ -107,6 +107,23 @@ pub fn headings(text: &str) -> String {
     let is_heading = |line: &str| !line.starts_with(' ') && line.ends_with(':');
     let paint =
         |line: &str| if is_heading(line) { Style::Bold.paint(line) } else { line.to_owned() };
+    text.split('\n').map(paint).collect::<Vec<_>>().join("\n")
+}
+
+/// Colors the lines of unified diffs like git.
+#[must_use]
+pub fn patch(text: &str) -> String {
+    const STYLES: [(&str, Style); 5] = [
+        ("--- ", Style::Bold),
+        ("+++ ", Style::Bold),
+        ("@@ ", Style::Cyan),
+        ("-", Style::Red),
+        ("+", Style::Green),
+    ];
+    let paint = |line: &str| match STYLES.iter().find(|(start, _)| line.starts_with(start)) {
+        Some((_, style)) => style.paint(line),
+        None => line.to_owned(),
+    };
     text.split('\n').map(paint).collect::<Vec<_>>().join("\n")
 }
 

@@ -59,7 +59,7 @@ pub fn run(program: &OsStr, args: &[OsString], vars: &[(OsString, OsString)]) ->
         Ok(()) => 0,
         Err(error) => {
             for line in error.lines(!env::hints_off(vars)) {
-                terminal::eprint_line(&line);
+                terminal::eprint_wrapped(&line);
             }
             error.exit.code()
         }

@@ -9,14 +9,15 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use crate::buffer::BufferedWriter;
 use crate::cluster::kms::Plugins;
+use crate::color;
 use crate::error::{Error, Result};
 use crate::files::spool_writer::SpoolWriter;
 use crate::hex;
 use crate::kube::time;
-use crate::listing::{Fields, Head, Item};
+use crate::listing::{Cell, Fields, Head, Item};
 use crate::progress::Progress;
 use crate::proto::WatchResponse;
-use crate::render::{self, DisplayOptions};
+use crate::render::{self, DisplayOptions, Failures};
 use crate::reply::{Header, Pair, Reply, Tail};
 use crate::source::RangeResults;
 use crate::terminal::{self, Escaping, Notation};
@@ -33,6 +34,7 @@ pub struct Output {
     flush_each: bool,
     out: Writer,
     plugins: Plugins,
+    failures: Failures,
     timestamps: bool,
     /// Whether events are the current keys, printed instead of events that were compacted.
     pub is_resync: bool,
@@ -46,12 +48,14 @@ impl Output {
         let out = stream(format)?;
         let is_terminal = terminal::is_terminal(&out);
         let escape = is_terminal && terminal::is_interactive(&out);
+        let width = if escape { terminal::columns(&out) } else { None };
         Ok(Self {
             format,
-            display: DisplayOptions { hex, escape, ..DisplayOptions::default() },
+            display: DisplayOptions { hex, escape, width, ..DisplayOptions::default() },
             flush_each: is_terminal,
             out: BufferedWriter::new(SpoolWriter::new(out)),
             plugins: Plugins::default(),
+            failures: Failures::default(),
             timestamps: false,
             is_resync: false,
             in_watch_response: false,
@@ -125,8 +129,8 @@ impl Output {
 
     fn end(&mut self) -> Result<()> {
         self.out.flush()?;
-        report_failures(&self.display);
-        self.explain_escapes();
+        report_failures(&mut self.failures, &self.display);
+        self.explain_values();
         Ok(())
     }
 
@@ -161,7 +165,8 @@ impl Output {
                     progress.advance(pairs.len());
                     unwrap(&mut self.plugins, &self.display, &pairs).await;
                     text.pairs(&pairs, &mut self.out)?;
-                    failures += progress.suspend(|| report_failures(&self.display));
+                    failures +=
+                        progress.suspend(|| report_failures(&mut self.failures, &self.display));
                 }
                 Ok(false) => break,
                 Err(err) => {
@@ -180,7 +185,7 @@ impl Output {
         text.end(tail, &mut self.out)?;
         self.out.flush()?;
         drop(progress);
-        self.explain_escapes();
+        self.explain_values();
         check_decoded(failures)?;
         Ok(found || (view == View::CountOnly && tail.count > 0))
     }
@@ -197,10 +202,12 @@ impl Output {
         while pages.next(&mut pairs).await? {
             unwrap(&mut self.plugins, &self.display, &pairs).await;
             for pair in &pairs {
-                if let Some(why) = text.object(pair, &mut self.out)? {
-                    warn(&why);
+                if let Some(why) = text.object(pair, &mut self.out)?
+                    && let Some(line) = self.failures.add(&pair.key, why, &self.display)
+                {
+                    warn(&line);
                 }
-                report_failures(&self.display);
+                report_failures(&mut self.failures, &self.display);
             }
             if self.flush_each {
                 show(&mut self.out, true)?;
@@ -208,7 +215,7 @@ impl Output {
         }
         let seen = text.end(&mut self.out)?;
         self.out.flush()?;
-        self.explain_escapes();
+        self.explain_values();
         Ok(seen)
     }
 
@@ -225,8 +232,9 @@ impl Output {
         text.pairs(pairs, &mut self.out)?;
         text.end(tail, &mut self.out)?;
         self.out.flush()?;
-        self.explain_escapes();
-        check_decoded(report_failures(&self.display))
+        let failures = report_failures(&mut self.failures, &self.display);
+        self.explain_values();
+        check_decoded(failures)
     }
 
     /// Begins a listing.
@@ -236,7 +244,8 @@ impl Output {
     pub fn list(&mut self, head: &Head) -> Result<List<'_>> {
         self.begin_results(true);
         let text = render::Listing::begin(self.format, &self.display, head, &mut self.out)?;
-        Ok(List { text, watched: self.flush_each, flushed: false, out: &mut self.out })
+        let is_colored = self.format == Format::Simple && self.display.escape && is_colored();
+        Ok(List { text, is_colored, watched: self.flush_each, flushed: false, out: &mut self.out })
     }
 
     /// Returns whether the output is a terminal.
@@ -245,8 +254,9 @@ impl Output {
         self.display.escape
     }
 
-    /// Prints a hint after bytes were escaped.
-    fn explain_escapes(&self) {
+    /// Reports the values that were encrypted, and prints a hint if bytes were escaped.
+    fn explain_values(&mut self) {
+        self.failures.take_summary().for_each(|line| terminal::eprint_wrapped(&line));
         if self.display.escaped.get() {
             warn(
                 "hint: control characters are shown as \\x..; `get --decode` decodes Kubernetes objects, and -w raw prints the bytes unchanged",
@@ -259,6 +269,8 @@ impl Output {
 pub struct List<'o> {
     text: render::Listing<'o>,
     out: &'o mut Writer,
+    /// Whether patches are colored.
+    is_colored: bool,
     watched: bool,
     flushed: bool,
 }
@@ -269,6 +281,13 @@ impl List<'_> {
     /// # Errors
     /// A write error.
     pub fn items(&mut self, items: &[Item]) -> Result<()> {
+        let mut cells = items.iter().flat_map(|item| &item.cells);
+        if self.is_colored && cells.any(|cell| matches!(cell, Cell::Lines(_))) {
+            let mut text = Vec::new();
+            self.text.items(items, &mut text)?;
+            self.out.flush()?;
+            return print_painted(&color::patch(&Notation::Bytes.lines(&text)));
+        }
         self.text.items(items, self.out)?;
         if self.watched || !self.flushed {
             show(self.out, self.watched)?;
@@ -311,12 +330,13 @@ async fn unwrap(plugins: &mut Plugins, display: &DisplayOptions, pairs: &[Pair])
 }
 
 /// Reports the values that could not be fully decoded, and returns their number.
-fn report_failures(display: &DisplayOptions) -> usize {
-    let failures = display.take_failures();
-    for one in &failures {
-        warn(one);
+fn report_failures(failures: &mut Failures, display: &DisplayOptions) -> usize {
+    let failed = display.decode.failed.take();
+    let count = failed.len();
+    for line in failed.into_iter().filter_map(|(key, why)| failures.add(&key, why, display)) {
+        warn(&line);
     }
-    failures.len()
+    count
 }
 
 /// Returns an error if any values could not be fully decoded.
@@ -347,7 +367,7 @@ pub fn is_at(path: &Path) -> bool {
     out.is_some() && out == identity(path.metadata())
 }
 
-/// Returns whether text on standard output is colored. Data never is.
+/// Returns whether text on standard output is colored.
 #[must_use]
 pub fn is_colored() -> bool {
     stdout().is_ok_and(|out| terminal::is_colored(&out))

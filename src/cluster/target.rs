@@ -89,7 +89,7 @@ impl Target {
 
     /// Warns that a stream was interrupted or resumed.
     pub fn warn(&self, what: std::fmt::Arguments<'_>) {
-        terminal::eprint_line(&what.to_string());
+        terminal::eprint_wrapped(&what.to_string());
     }
 }
 

@@ -69,7 +69,7 @@ impl Context {
 
     /// Prints an error that does not end the command: causes, hint, and the official message `line`.
     pub fn warn(&mut self, error: &Error, line: &str) {
-        self.explanation(error).iter().for_each(|line| terminal::eprint_line(line));
+        self.explanation(error).iter().for_each(|line| terminal::eprint_wrapped(line));
         if !line.is_empty() {
             terminal::eprint_line(line);
         }
@@ -91,7 +91,7 @@ impl Context {
     pub fn note(&self, lines: &[String]) {
         if !self.environment.hints_off && terminal::is_interactive(std::io::stderr()) {
             for line in lines {
-                terminal::eprint_line(line);
+                terminal::eprint_wrapped(line);
             }
         }
     }

@@ -7,7 +7,7 @@ use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 use unicode_width::UnicodeWidthStr;
 
-use super::table::Drawing;
+use super::drawing::Drawing;
 use super::{DisplayOptions, Format, escape, unsupported_raw, yaml};
 use crate::error::Result;
 use crate::export::TextOrBase64;
@@ -52,7 +52,10 @@ impl<'a> Listing<'a> {
             Format::Fields => fields(&head.fields, out)?,
             Format::Table => {
                 let shown = columns.iter().filter(|column| !column.terminal_only);
-                table = Some(Drawing::new(&shown.map(|column| column.heading).collect::<Vec<_>>()));
+                table = Some(Drawing::new(
+                    &shown.map(|column| column.heading).collect::<Vec<_>>(),
+                    display.width,
+                ));
             }
             Format::Protobuf | Format::Raw => unsupported_raw()?,
         }

@@ -1,9 +1,11 @@
 //! Output formats: convert results to bytes. Each format has a file, like `printer_FORMAT.go` in the official client.
 //! No requests, and no access to standard output.
 
+mod drawing;
 mod endpoint;
 mod escape;
 mod event;
+mod failures;
 mod fields;
 mod json;
 mod jsonl;
@@ -106,6 +108,7 @@ impl Format {
 }
 
 pub use event::WatchPart;
+pub use failures::Failures;
 pub use listing::Listing;
 pub use object::Decode;
 pub use objects::{Counts, Layout, Objects};
@@ -117,18 +120,12 @@ pub struct DisplayOptions {
     pub hex: bool,
     /// Whether to escape control characters.
     pub escape: bool,
+    /// Columns of an interactive terminal, which tables of our own must fit.
+    pub width: Option<usize>,
     /// Set when a byte was escaped.
     pub escaped: Cell<bool>,
     /// How to decode Kubernetes objects.
     pub decode: Decode,
-}
-
-impl DisplayOptions {
-    /// Returns error messages for the values that could not be fully decoded since the last call.
-    pub fn take_failures(&self) -> Vec<String> {
-        let failed = self.decode.failed.take().into_iter();
-        failed.map(|(key, why)| format!("{} is {why}", escape::cell(&key, self))).collect()
-    }
 }
 
 /// The parts of a range to print.

@@ -17,8 +17,7 @@ pub struct Decode {
     pub managed_fields: bool,
     /// Decryption keys.
     pub keys: Keys,
-    /// Keys whose values could not be fully decoded since the last call of
-    /// [`DisplayOptions::take_failures`](super::DisplayOptions::take_failures), with the reason.
+    /// Keys whose values could not be fully decoded and are not reported yet, with the reason.
     pub failed: RefCell<Vec<(Bytes, String)>>,
 }
 

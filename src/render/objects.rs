@@ -2,8 +2,8 @@
 
 use std::io::Write;
 
+use super::drawing::Drawing;
 use super::object::DecodedValue;
-use super::table::Drawing;
 use super::{DisplayOptions, Format, escape};
 use crate::error::Result;
 use crate::go::size;
@@ -59,7 +59,7 @@ impl<'l> Objects<'l> {
         const COLUMNS: [&str; 4] = ["NAMESPACE", "NAME", "AGE", "SIZE"];
         let columns = COLUMNS.get(usize::from(!layout.show_namespace)..).unwrap_or_default();
         let kind = match format {
-            Format::Table => Kind::Boxed(Drawing::new(columns)),
+            Format::Table => Kind::Boxed(Drawing::new(columns, display.width)),
             _ => Kind::Plain { columns: columns.to_vec(), widths: Vec::new() },
         };
         let rows = Rows { waiting: Vec::new(), kind };
@@ -67,7 +67,7 @@ impl<'l> Objects<'l> {
         Self { format, look: display, layout, seen, listed: 0, rows, text }
     }
 
-    /// Writes an object. Returns an error message if its key is missing.
+    /// Writes an object. Returns the reason if it cannot be shown.
     pub fn object(&mut self, pair: &Pair, out: &mut dyn Write) -> Result<Option<String>> {
         self.seen.objects += 1;
         if matches!(self.format, Format::Simple | Format::Table) {
@@ -98,8 +98,7 @@ impl<'l> Objects<'l> {
         let failed = !self.look.decode.failed.borrow().is_empty();
         if let Some(why) = closed {
             self.seen.encrypted += 1;
-            let words = format!("{} is {why}", escape::cell(&pair.key, self.look));
-            return Ok(Some(words).filter(|_| !failed));
+            return Ok(Some(why).filter(|_| !failed));
         }
         self.seen.damaged += usize::from(failed);
         match self.format {
@@ -144,7 +143,7 @@ impl<'l> Objects<'l> {
             }
             Format::Simple | Format::Table if self.seen.objects > 0 => {
                 self.rows.write(out)?;
-                if let Kind::Boxed(drawing) = self.rows.kind {
+                if let Kind::Boxed(mut drawing) = self.rows.kind {
                     drawing.end(out)?;
                 }
             }

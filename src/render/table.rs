@@ -5,8 +5,7 @@
 
 use std::io::Write;
 
-use unicode_width::UnicodeWidthStr;
-
+use super::drawing::Drawing;
 use super::event::Event;
 use super::{DisplayOptions, View, WatchPart, endpoint, escape, node, words};
 use crate::error::Result;
@@ -27,25 +26,31 @@ pub fn reply(reply: &Reply, display: &DisplayOptions, out: &mut dyn Write) -> Re
         Reply::Txn(answer) => txn(&answer.message, display, out),
         Reply::Members(answer) => {
             let rows = answer.message.members.iter().map(|one| words::member(one).to_vec());
-            draw(&MEMBER, rows.map(|row| on_terminal(row, display)).collect(), out)
+            draw_official(&MEMBER, rows.map(|row| on_terminal(row, display)).collect(), out)
         }
-        Reply::EndpointHealth(all) => {
-            draw(&endpoint::HEALTH, all.iter().map(endpoint::health_row).map(cells).collect(), out)
-        }
-        Reply::EndpointStatus(all) => {
-            draw(&endpoint::STATUS, all.iter().map(endpoint::status_row).map(cells).collect(), out)
-        }
-        Reply::EndpointHash(all) => {
-            draw(&endpoint::HASH, all.iter().map(endpoint::hash_row).map(cells).collect(), out)
-        }
+        Reply::EndpointHealth(all) => draw_official(
+            &endpoint::HEALTH,
+            all.iter().map(endpoint::health_row).map(cells).collect(),
+            out,
+        ),
+        Reply::EndpointStatus(all) => draw_official(
+            &endpoint::STATUS,
+            all.iter().map(endpoint::status_row).map(cells).collect(),
+            out,
+        ),
+        Reply::EndpointHash(all) => draw_official(
+            &endpoint::HASH,
+            all.iter().map(endpoint::hash_row).map(cells).collect(),
+            out,
+        ),
         Reply::File(facts) => {
             let row = shown(facts).map(|fact| fact.shown.clone()).collect();
-            draw(&columns(facts), vec![on_terminal(row, display)], out)
+            draw_official(&columns(facts), vec![on_terminal(row, display)], out)
         }
-        Reply::Items(items) => facts(items, out),
+        Reply::Items(items) => facts(items, display, out),
         Reply::Report(report) => {
             if !report.items.is_empty() {
-                facts(&report.items, out)?;
+                facts(&report.items, display, out)?;
             }
             report.summary.iter().try_for_each(|line| escape::line(line, display, out))?;
             Ok(())
@@ -54,17 +59,27 @@ pub fn reply(reply: &Reply, display: &DisplayOptions, out: &mut dyn Write) -> Re
     }
 }
 
-fn draw(columns: &[&str], rows: Vec<Vec<String>>, out: &mut dyn Write) -> Result<()> {
-    let mut drawing = Drawing::new(columns);
+/// Writes a table that the official client has too, and whose layout is therefore the same on any terminal.
+fn draw_official(columns: &[&str], rows: Vec<Vec<String>>, out: &mut dyn Write) -> Result<()> {
+    draw(columns, rows, &DisplayOptions::default(), out)
+}
+
+fn draw(
+    columns: &[&str],
+    rows: Vec<Vec<String>>,
+    display: &DisplayOptions,
+    out: &mut dyn Write,
+) -> Result<()> {
+    let mut drawing = Drawing::new(columns, display.width);
     drawing.block(rows, out)?;
     drawing.end(out)
 }
 
 /// A row for each item.
-fn facts(items: &[Vec<Fact>], out: &mut dyn Write) -> Result<()> {
+fn facts(items: &[Vec<Fact>], display: &DisplayOptions, out: &mut dyn Write) -> Result<()> {
     let row = |facts: &Vec<Fact>| shown(facts).map(|fact| fact.shown.clone()).collect();
     let columns = items.first().map_or(Vec::new(), |facts| columns(facts));
-    draw(&columns, items.iter().map(row).map(cells).collect(), out)
+    draw(&columns, items.iter().map(row).map(cells).collect(), display, out)
 }
 
 fn columns(facts: &[Fact]) -> Vec<&'static str> {
@@ -96,7 +111,7 @@ pub fn watch(part: &WatchPart<'_>, display: &DisplayOptions, out: &mut dyn Write
         }
         row
     };
-    draw(&columns, part.events().map(row).collect(), out)
+    draw(&columns, part.events().map(row).collect(), display, out)
 }
 
 /// Converts strings of a server to single lines without surrounding whitespace.
@@ -117,7 +132,7 @@ fn put(put: &PutResponse, display: &DisplayOptions, out: &mut dyn Write) -> Resu
         columns.extend(PREV);
         row.extend(pair(&kv.into(), display));
     }
-    draw(&columns, vec![row], out)
+    draw(&columns, vec![row], display, out)
 }
 
 fn delete(
@@ -128,22 +143,22 @@ fn delete(
     if delete.prev_kvs.is_empty() {
         let mut row = header(delete.header.as_ref(), display);
         row.push(delete.deleted.to_string());
-        return draw(&[&HEADER[..], &["DELETED"]].concat(), vec![row], out);
+        return draw(&[&HEADER[..], &["DELETED"]].concat(), vec![row], display, out);
     }
     let rows = delete.prev_kvs.iter().map(|kv| pair(&kv.into(), display));
-    draw(&PREV, rows.collect(), out)
+    draw(&PREV, rows.collect(), display, out)
 }
 
 /// Writes which requests were executed, then a table for each response, because their columns differ.
 fn txn(txn: &TxnResponse, display: &DisplayOptions, out: &mut dyn Write) -> Result<()> {
     let mut row = header(txn.header.as_ref(), display);
     row.push(txn.succeeded.to_string());
-    draw(&[&HEADER[..], &["SUCCEEDED"]].concat(), vec![row], out)?;
+    draw(&[&HEADER[..], &["SUCCEEDED"]].concat(), vec![row], display, out)?;
     for response in &txn.responses {
         match &response.response {
             Some(OneResponse::ResponseRange(range)) => {
                 let rows = range.kvs.iter().map(|kv| pair(&kv.into(), display));
-                draw(&PAIR, rows.collect(), out)?;
+                draw(&PAIR, rows.collect(), display, out)?;
             }
             Some(OneResponse::ResponsePut(answer)) => put(answer, display, out)?,
             Some(OneResponse::ResponseDeleteRange(answer)) => delete(answer, display, out)?,
@@ -175,7 +190,7 @@ fn items(reply: &Reply, display: &DisplayOptions, out: &mut dyn Write) -> Result
     if rows.is_empty() {
         return Ok(());
     }
-    draw(&columns.iter().map(String::as_str).collect::<Vec<_>>(), rows, out)
+    draw(&columns.iter().map(String::as_str).collect::<Vec<_>>(), rows, display, out)
 }
 
 /// A range, whose pairs are buffered until a block is complete.
@@ -200,7 +215,7 @@ impl<'a> Range<'a> {
             View::KeysOnly => &["KEY", "CREATEREVISION", "MODREVISION", "VERSION", "LEASE"],
             View::Pairs | View::ValuesOnly => &PAIR,
         };
-        let drawing = Drawing::new(columns);
+        let drawing = Drawing::new(columns, display.width);
         Self { look: display, view, waiting: Vec::new(), held: 0, drawing }
     }
 
@@ -253,150 +268,4 @@ fn pair(pair: &Pair, display: &DisplayOptions) -> Vec<String> {
         escape::cell(&pair.value, display),
         if display.hex { lease_id(pair.lease) } else { pair.lease.to_string() },
     ]
-}
-
-/// A table that is written line by line, so that padding is never in memory.
-pub(super) struct Drawing {
-    columns: Vec<String>,
-    /// Widths of the columns, in terminal cells.
-    widths: Vec<usize>,
-    begun: bool,
-}
-
-/// The characters of a horizontal rule: left end, intersection, right end.
-type Corners = [&'static str; 3];
-
-impl Drawing {
-    pub(super) fn new(columns: &[&str]) -> Self {
-        let columns: Vec<String> = columns.iter().map(|&name| name.to_owned()).collect();
-        let widths = columns.iter().map(|name| name.width()).collect();
-        Self { columns, widths, begun: false }
-    }
-
-    /// Writes rows, with the heading before the first ones.
-    pub(super) fn block(&mut self, rows: Vec<Vec<String>>, out: &mut dyn Write) -> Result<()> {
-        for row in &rows {
-            self.widths.resize(self.widths.len().max(row.len()), 0);
-            for (width, cell) in self.widths.iter_mut().zip(row) {
-                *width = cell.split('\n').map(UnicodeWidthStr::width).fold(*width, usize::max);
-            }
-        }
-        if !self.begun {
-            self.begun = true;
-            self.rule(["┌", "┬", "┐"], out)?;
-            self.heading(out)?;
-            if !rows.is_empty() {
-                self.rule(["├", "┼", "┤"], out)?;
-            }
-        }
-        // Each row is dropped after it has been written.
-        rows.into_iter().try_for_each(|row| self.row(&row, out))
-    }
-
-    /// Writes the rule below the last row.
-    pub(super) fn end(self, out: &mut dyn Write) -> Result<()> {
-        self.rule(["└", "┴", "┘"], out)
-    }
-
-    fn rule(&self, [first, between, last]: Corners, out: &mut dyn Write) -> Result<()> {
-        for (at, width) in self.widths.iter().enumerate() {
-            out.write_all(if at == 0 { first } else { between }.as_bytes())?;
-            repeat("─", width + 2, out)?;
-        }
-        Ok(writeln!(out, "{last}")?)
-    }
-
-    /// Writes the column names, centered. An odd space goes to the right.
-    fn heading(&self, out: &mut dyn Write) -> Result<()> {
-        let names = self.columns.iter().map(String::as_str).chain(std::iter::repeat(""));
-        for (name, width) in names.zip(&self.widths) {
-            let blanks = width.saturating_sub(name.width());
-            out.write_all("│ ".as_bytes())?;
-            repeat(" ", blanks / 2, out)?;
-            out.write_all(name.as_bytes())?;
-            repeat(" ", blanks - blanks / 2 + 1, out)?;
-        }
-        Ok(writeln!(out, "│")?)
-    }
-
-    /// Writes a row, with cells aligned to the right. Takes as many lines as the highest cell.
-    fn row(&self, row: &[String], out: &mut dyn Write) -> Result<()> {
-        let mut cells: Vec<_> = row.iter().map(|cell| cell.split('\n')).collect();
-        let lines = row.iter().map(|cell| cell.split('\n').count()).max().unwrap_or(1);
-        for _ in 0..lines {
-            for (at, width) in self.widths.iter().enumerate() {
-                let line = cells.get_mut(at).and_then(Iterator::next).unwrap_or_default();
-                out.write_all("│ ".as_bytes())?;
-                repeat(" ", width.saturating_sub(line.width()), out)?;
-                out.write_all(line.as_bytes())?;
-                out.write_all(b" ")?;
-            }
-            writeln!(out, "│")?;
-        }
-        Ok(())
-    }
-}
-
-/// Writes a character repeatedly, in chunks.
-fn repeat(character: &str, count: usize, out: &mut dyn Write) -> Result<()> {
-    const PIECE: usize = 1024;
-    let piece = character.repeat(count.min(PIECE));
-    for _ in 0..count / PIECE {
-        out.write_all(piece.as_bytes())?;
-    }
-    let rest = piece.get(..character.len() * (count % PIECE)).unwrap_or_default();
-    Ok(out.write_all(rest.as_bytes())?)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn drawn(blocks: &[&[[&str; 2]]]) -> String {
-        let mut out = Vec::new();
-        let mut drawing = Drawing::new(&["NAME", "ID"]);
-        for rows in blocks {
-            let rows = rows.iter().map(|row| row.map(str::to_owned).to_vec()).collect();
-            drawing.block(rows, &mut out).unwrap();
-        }
-        drawing.end(&mut out).unwrap();
-        String::from_utf8(out).unwrap()
-    }
-
-    #[test]
-    fn blocks_join_into_one_table() {
-        let expected = "\
-┌─────────┬────┐
-│  NAME   │ ID │
-├─────────┼────┤
-│ abcdefg │  1 │
-│       b │ 22 │
-└─────────┴────┘
-";
-        assert_eq!(drawn(&[&[["abcdefg", "1"], ["b", "22"]]]), expected);
-        assert_eq!(drawn(&[&[["abcdefg", "1"]], &[["b", "22"]]]), expected);
-    }
-
-    #[test]
-    fn cells_are_as_wide_as_a_terminal_shows_them_and_as_high_as_their_lines() {
-        let expected = "\
-┌──────┬──────┐
-│ NAME │  ID  │
-├──────┼──────┤
-│ 日本 │    a │
-│      │ long │
-└──────┴──────┘
-";
-        assert_eq!(drawn(&[&[["日本", "a\nlong"]]]), expected);
-    }
-
-    #[test]
-    fn a_table_without_rows_has_no_rule() {
-        let expected = "\
-┌──────┬────┐
-│ NAME │ ID │
-└──────┴────┘
-";
-        assert_eq!(drawn(&[&[]]), expected);
-    }
 }

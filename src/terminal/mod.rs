@@ -1,6 +1,7 @@
 //! Terminals, echo and signals.
 
 mod escape;
+mod wrap;
 
 use std::fs::File;
 use std::future::pending;
@@ -24,10 +25,14 @@ use signal_hook::low_level::{emulate_default_handler, pipe, unregister};
 use tokio::net::UnixStream;
 
 pub use self::escape::{Escaping, Notation, is_control};
+pub use self::wrap::wrap;
 use crate::color;
 
 /// Interval at which a terminal without a size is checked.
 const SIZE_POLL: Duration = Duration::from_millis(5);
+
+/// Indentation of the continuation of a message, so that quoted text cannot pass for a message of its own.
+const HANGING_INDENT: usize = 2;
 
 /// Returns whether a stream is a terminal.
 #[must_use]
@@ -91,9 +96,17 @@ pub fn is_log(stream: impl AsFd) -> bool {
 }
 
 /// Prints a single line to standard error. On an interactive terminal, control characters and newlines are escaped,
-/// because the text may come from a server. Ignores errors, such as a closed stream.
+/// because the text may come from a server, and hints and warnings are wrapped. Ignores errors, such as a closed
+/// stream.
 pub fn eprint_line(text: &str) {
-    eprint(text, '\n');
+    let kind = text.split_once(": ").map(|(kind, _)| kind);
+    eprint(text, matches!(kind, Some("hint" | "warning")), '\n');
+}
+
+/// Prints a line of an error or a note like [`eprint_line`], wrapped on an interactive terminal. The `Error: ` line stays
+/// in one piece, as in the official client.
+pub fn eprint_wrapped(text: &str) {
+    eprint(text, !text.starts_with("Error: "), '\n');
 }
 
 /// Says that `what` is read from standard input, if a person would otherwise wait for a program that waits for them.
@@ -105,13 +118,19 @@ pub fn announce_input(what: &str, how_to_end: &str) {
 
 /// Prints a question like [`eprint_line`], and leaves the line open for the answer.
 pub fn eprint_prompt(text: &str) {
-    eprint(text, ' ');
+    eprint(text, false, ' ');
 }
 
-fn eprint(text: &str, end: char) {
+fn eprint(text: &str, wraps: bool, end: char) {
     let mut stderr = io::stderr();
     let line = Escaping::new(&stderr, Some(Notation::Message)).line(text.as_bytes());
-    let line = String::from_utf8_lossy(&line);
+    let mut line = String::from_utf8_lossy(&line);
+    if wraps
+        && may_be_interactive(&stderr)
+        && let Some(width) = columns(&stderr)
+    {
+        line = wrap(&line, width, HANGING_INDENT).into();
+    }
     let mut line = if is_colored(&stderr) { color::message(&line) } else { line.into_owned() };
     line.push(end);
     let _ = stderr.write_all(line.as_bytes());

@@ -34,7 +34,7 @@ const MAX_MEMBERS: usize = 64;
 /// status 1 if a check fails. Changes nothing on the servers.
 #[derive(Debug, clap::Args)]
 #[command(
-    override_usage = "etcdctl doctor",
+    override_usage = "etcdctl doctor [flags]",
     after_help = "\
         # Check the local member and the rest of its cluster\n\
         etcdctl doctor\n\
@@ -42,9 +42,13 @@ const MAX_MEMBERS: usize = 64;
         # Print only the steps that failed\n\
         etcdctl doctor -w jsonl | jq 'select(.status == \"fail\")'"
 )]
-pub struct Args {}
+pub struct Args {
+    /// Show the details of steps that passed, which a terminal folds
+    #[arg(long)]
+    all: bool,
+}
 
-pub async fn run(_: Args, cx: &mut Context) -> Result<()> {
+pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
     let format = cx.set_output(&Format::FOR_FACTS)?;
     let endpoints = cx.endpoints().await?;
     if endpoints.is_empty() {
@@ -57,7 +61,8 @@ pub async fn run(_: Args, cx: &mut Context) -> Result<()> {
     let rows = rows(&probes, fault.as_ref());
     let failed = rows.iter().filter(|row| row.status == Status::Fail).count();
     if format == Format::Simple && output::is_a_persons_terminal() {
-        let layout = Layout { width: help::width(), is_colored: output::is_colored() };
+        let layout =
+            Layout { width: help::width(), is_colored: output::is_colored(), folds: !args.all };
         output::print_painted(&layout.report(&rows))?;
         // The report ends with what failed.
         return if failed == 0 { Ok(()) } else { Err(Error::failure("")) };

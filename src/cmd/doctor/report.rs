@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use textwrap::{Options, WordSplitter, wrap};
 
-use super::row::{Row, Status};
+use super::row::{KINE, NO_TLS, Row, Status};
 use crate::color::Style;
 use crate::terminal::Notation;
 
@@ -19,6 +19,8 @@ pub struct Layout {
     /// Columns of the terminal.
     pub width: usize,
     pub is_colored: bool,
+    /// Whether the steps of a target that passed share a line.
+    pub folds: bool,
 }
 
 impl Layout {
@@ -32,6 +34,7 @@ impl Layout {
                 "{}",
                 self.paint(Style::Bold, &Notation::Message.line(target.as_bytes()))
             );
+            let group = self.fold(group, &mut text);
             for rows in group.chunk_by(are_skipped_together) {
                 self.rows(rows, &mut text);
             }
@@ -42,6 +45,22 @@ impl Layout {
         }
         text.push('\n');
         text
+    }
+
+    /// Writes one line for the steps that passed, and returns those that need attention.
+    fn fold(self, rows: &[Row], text: &mut String) -> Vec<Row> {
+        let passed = rows.iter().filter(|row| row.status == Status::Ok).count();
+        if !self.folds || passed < 2 {
+            return rows.to_vec();
+        }
+        let status = self.paint(Status::Ok.style(), Status::Ok.name());
+        let _ = writeln!(text, "  {status}    {passed} steps (--all shows them)");
+        let needs_attention = |row: &&Row| match row.status {
+            Status::Ok => false,
+            Status::Skip => ![NO_TLS, KINE].contains(&row.detail.as_str()),
+            Status::Warn | Status::Fail => true,
+        };
+        rows.iter().filter(needs_attention).cloned().collect()
     }
 
     /// Writes one row, or several that were skipped for the same reason.
@@ -133,7 +152,7 @@ mod tests {
             Row::skipped_after("lag", URL, "tcp"),
             Row::warn("versions", "cluster", "members run 3.6.1, 3.7.1").remedy("finish it"),
         ];
-        let text = Layout { width: 60, is_colored: false }.report(&rows);
+        let text = Layout { width: 60, is_colored: false, folds: true }.report(&rows);
         assert_eq!(
             text,
             "\
@@ -153,7 +172,7 @@ check that etcd is running, or pass another URL with
 --endpoints
 "
         );
-        let colored = Layout { width: 60, is_colored: true }.report(&rows);
+        let colored = Layout { width: 60, is_colored: true, folds: true }.report(&rows);
         assert!(colored.contains("  \x1b[31mfail\x1b[0m  tcp  "), "{colored}");
     }
 

@@ -112,7 +112,7 @@ const LAYERS: [(&str, &[&[&str]]); 9] = [
         &[
             &["listing", "objects"],
             &["fields", "jsonl", "protobuf", "raw", "simple", "table", "yaml"],
-            &["event", "json"],
+            &["drawing", "event", "failures", "json"],
             &["node"],
             &["endpoint", "escape", "object", "words"],
         ],
