@@ -59,7 +59,12 @@ struct Cli {
 }
 
 /// Runs a command line.
-pub fn run(program: &OsStr, args: &[OsString], vars: &[(OsString, OsString)]) -> Result<()> {
+pub fn run(
+    program: &OsStr,
+    args: &[OsString],
+    vars: &[(OsString, OsString)],
+    commit: &str,
+) -> Result<()> {
     let name = ProgramName::from_path(program);
     // The official utility uses no environment variables.
     let vars = if name == ProgramName::Etcdutl { &[] } else { vars };
@@ -70,7 +75,7 @@ pub fn run(program: &OsStr, args: &[OsString], vars: &[(OsString, OsString)]) ->
     if let [flag] = args
         && (flag == "--version" || flag == "-V")
     {
-        return cmd::version::print(name.program());
+        return cmd::version::print_with_release(name.program(), commit);
     }
     let root = description(name, args);
     let line = grammar::read(&root, reference_names(name), args);

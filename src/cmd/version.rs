@@ -29,13 +29,19 @@ pub struct Args {
 /// # Errors
 /// Standard output cannot be written.
 pub fn run(cx: &Context) -> Result<()> {
-    print(cx.program)
+    output::print_lines(&official_lines(cx.program))
 }
 
-/// Prints the versions under a program's name.
+/// Also prints the release of this program and its commit. They come last, because scripts read the first two lines.
 ///
 /// # Errors
 /// Standard output cannot be written.
-pub fn print(program: &str) -> Result<()> {
-    output::print_lines(&format!("{program} version: {OFFICIAL}\nAPI version: 3.7\n"))
+pub fn print_with_release(program: &str, commit: &str) -> Result<()> {
+    let (official, release) = (official_lines(program), env!("CARGO_PKG_VERSION"));
+    let commit = if commit.is_empty() { "unknown" } else { commit };
+    output::print_lines(&format!("{official}Rust implementation: {release} (commit {commit})\n"))
+}
+
+fn official_lines(program: &str) -> String {
+    format!("{program} version: {OFFICIAL}\nAPI version: 3.7\n")
 }

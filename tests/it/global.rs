@@ -418,7 +418,14 @@ fn on_purpose_version_flags_print_the_version() {
     let version = Run::ours(["version"]).outcome();
     assert_eq!(version.status, 0, "{version}");
     for flag in ["--version", "-V"] {
-        Run::ours([flag]).outcome().assert_prints(&version.text());
+        let text = Run::ours([flag]).outcome().assert_succeeds().text();
+        let ours = text.strip_prefix(&version.text()).expect("the official lines are not first");
+        let release = env!("CARGO_PKG_VERSION");
+        let pattern = format!(r"^Rust implementation: {release} \(commit ([0-9a-f]+|unknown)\)\n$");
+        assert!(
+            regex_lite::Regex::new(&pattern).expect("invalid pattern").is_match(ours),
+            "{text}"
+        );
     }
 }
 
