@@ -400,6 +400,8 @@ fn help_lists_every_command_once() {
     let help = Run::ours(["--help"]).outcome().text();
     let mut listed: Vec<&str> = help
         .lines()
+        .skip_while(|line| *line != "Keys and values:")
+        .take_while(|line| *line != "Help topics:")
         .filter_map(|line| line.strip_prefix("  ")?.split_whitespace().next())
         .collect();
     listed.sort_unstable();

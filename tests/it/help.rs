@@ -5,7 +5,7 @@ use std::fs;
 use clap::Command;
 
 use crate::repo::files;
-use crate::support::{Run, project};
+use crate::support::{Etcd, Fake, Run, ours, project, servers, words};
 
 /// Maximum length of a command's summary.
 const MAX_SUMMARY: usize = 60;
@@ -155,4 +155,151 @@ fn man_pages_and_guides_use_the_terms_that_users_search_for() {
             TERMS.iter().filter(|term| !text.contains(&term.to_lowercase())).collect();
         assert!(missing.is_empty(), "{folder}/ does not mention {missing:?}");
     }
+}
+
+fn help(line: &str) -> String {
+    Run::ours(words(line)).outcome().assert_succeeds().text()
+}
+
+/// Returns the text below a heading, up to the next empty line.
+fn section<'a>(help: &'a str, heading: &str) -> &'a str {
+    let rest = help.split_once(&format!("\n{heading}:\n")).unwrap_or_default().1;
+    rest.split("\n\n").next().unwrap_or_default()
+}
+
+#[test]
+fn each_help_has_examples_statuses_and_the_arguments_of_its_usage() {
+    for (path, command) in commands() {
+        let help = help(&format!("{} -h", path.join(" ")));
+        assert!(section(&help, "Examples").contains("etcdctl "), "{help}");
+        assert!(
+            command.has_subcommands() || section(&help, "Exit status").starts_with("  0 "),
+            "{help}"
+        );
+        let usage = command.clone().render_usage().to_string().replace(" [--]", "");
+        for line in section(&help, "Arguments").lines() {
+            let name = line.split("  ").nth(1).unwrap_or_default();
+            assert!(usage.contains(name), "{help}");
+        }
+    }
+}
+
+#[test]
+fn help_answers_the_first_questions() {
+    let tls = "--cacert ca.crt --cert client.crt --key client.key";
+    for (line, answer) in [
+        ("--help", "[flags]\n\nStart here:\n"),
+        ("--help", tls),
+        ("--help", "\n  statuses        Exit statuses\n"),
+        ("help endpoints", tls),
+        ("endpoint health -h", "--cluster  Use the client URLs"),
+        ("auth enable -h", "`etcdctl user add root`"),
+        ("top -h", "0 for no limit [default: 10]"),
+        ("tree -h", "0 for no limit [default: 20]"),
+        ("du -h", "[default: 20 on a terminal]"),
+    ] {
+        assert!(help(line).contains(answer), "{line}: {answer}");
+    }
+}
+
+#[test]
+fn help_lists_the_status_that_a_command_exits_with() {
+    let nowhere = Fake::refusing();
+    for line in [
+        "get k",
+        "grep x",
+        "lease list",
+        "snapshot save f",
+        "snapshot verify",
+        "wait key k --exists --timeout=10ms",
+    ] {
+        let flags = format!("--endpoints {} --command-timeout=50ms", nowhere.endpoint());
+        let outcome = Run::ours(words(&format!("{line} {flags}"))).outcome();
+        let help = help(&format!("{line} -h"));
+        assert!(
+            section(&help, "Exit status").contains(&format!("\n  {} ", outcome.status)),
+            "{outcome}{help}"
+        );
+    }
+}
+
+#[test]
+fn a_missing_argument_is_named_with_usage_and_an_example() {
+    let etcd = Etcd::start();
+    for (line, start) in [
+        ("get", "missing argument: KEY\nUsage: etcdctl get [flags] KEY [RANGE_END]\n"),
+        ("history", "missing argument: KEY\n"),
+        ("undo", "missing argument: KEY\n"),
+        ("grep", "missing argument: PATTERN\n"),
+        ("kube get", "missing argument: KIND\n"),
+        ("context use", "missing argument: NAME\n"),
+        ("snapshot save", "missing argument: FILE\n"),
+        ("user grant-role alice", "missing argument: ROLE\n"),
+        ("member add", "missing arguments: NAME, --peer-urls\n"),
+        ("watch", "Usage: etcdctl watch "),
+    ] {
+        let said = ours(&etcd, &words(line)).said();
+        assert!(
+            said.starts_with(start) && said.contains(&format!("\nExample: etcdctl {line} ")),
+            "{said}"
+        );
+        assert!(said.lines().last().is_some_and(|last| last.starts_with("Error: ")), "{said}");
+    }
+    for complete in [
+        "import --snapshot none.db --yes",
+        "wait cluster --members 2 --timeout 0s",
+        "get a b --prefix",
+    ] {
+        let outcome = ours(&etcd, &words(complete));
+        assert!(outcome.status != 0 && !outcome.said().contains("Usage:"), "{outcome}");
+    }
+}
+
+#[test]
+fn words_of_other_programs_lead_to_ours() {
+    for (line, meant) in [
+        ("delete key", "`etcdctl del`"),
+        ("restore backup.db", "`etcdctl snapshot restore FILE`"),
+        ("save backup.db", "`etcdctl snapshot save FILE`"),
+        ("health", "`etcdctl endpoint health --cluster`"),
+        ("status", "`etcdctl endpoint status --cluster -w table`"),
+        ("leader", "`etcdctl endpoint status --cluster -w table`"),
+        ("member delete m1", "`etcdctl member remove`"),
+        ("user remove alice", "`etcdctl user delete`"),
+        ("kube get pods -o yaml", "-w yaml"),
+        ("kube get pods -ojson", "-w json"),
+        ("member list --output=table", "-w table"),
+    ] {
+        let outcome = Run::ours(words(line)).outcome();
+        assert!(
+            outcome.status == 1
+                && outcome.said().contains(&format!("hint: did you mean {meant}?\n")),
+            "{outcome}"
+        );
+    }
+}
+
+#[test]
+fn examples_of_auth_commands_work() {
+    // `auth status` is newer than etcd 3.4.
+    servers::of(&["3.7"], |etcd| {
+        let examples = ["enable", "status", "disable"].map(|name| {
+            section(&help(&format!("auth {name} -h")), "Examples").replace("etcdctl", "$etcdctl")
+        });
+        let script = format!("set -e; echo secret >password.txt\n{}", examples.join("\n"));
+        let outcome = Run::ours_in_shell(&script)
+            .env("ETCDCTL_ENDPOINTS", etcd.endpoint())
+            .outcome()
+            .assert_succeeds();
+        assert!(outcome.text().contains("Authentication Status: true\n"), "{outcome}");
+    });
+}
+
+#[test]
+fn an_empty_history_names_what_was_searched() {
+    let etcd = Etcd::start();
+    etcd.put(b"a", b"");
+    ours(&etcd, &words("history pods/ --prefix")).assert_fails(1, "no changes below pods/");
+    ours(&etcd, &words("history pods/ --prefix --rev 2.."))
+        .assert_fails(1, "no changes below pods/ since revision 2");
 }

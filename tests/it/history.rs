@@ -164,7 +164,7 @@ fn versions_can_be_selected_by_revision_and_limit() {
         assert_eq!(revisions("--rev ..21"), [21, 20]);
         let shown =
             Run::ours(["--endpoints", &etcd.endpoint(), "history", "k", "--limit", "1"]).on_xterm();
-        assert!(shown.text().contains("revisions before 20 are compacted"), "{shown}");
+        assert!(shown.text().contains("history starts at revision 20"), "{shown}");
         ours(etcd, &words("history k --rev 9..3"))
             .assert_fails(128, "--rev 9..3 ends before it starts");
         ours(etcd, &words("history k --rev ..3"))

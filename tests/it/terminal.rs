@@ -3,7 +3,7 @@
 use rustix::process::Signal;
 
 use crate::support::live::{self, Live};
-use crate::support::{Etcd, Fake, Run, official};
+use crate::support::{Etcd, Fake, Run, official, ours, words};
 
 /// The first byte of an escape sequence.
 const ESCAPE: char = '\u{1b}';
@@ -142,4 +142,124 @@ fn redirected_output_is_complete_and_the_terminal_stays_empty() {
     assert!(outcome.status == 0 && outcome.stdout.is_empty(), "{outcome}");
     let keys = std::fs::read_to_string(folder.path().join("keys")).expect("could not read a file");
     assert_eq!(keys, "key0\n\nkey1\n\nkey2\n\n");
+}
+
+/// Returns what a command shows on a terminal without color.
+fn shown(etcd: &Etcd, line: &str, columns: u16) -> String {
+    let run = Run::ours(live::line(etcd, line)).env("NO_COLOR", "1");
+    run.on_xterm_of_width(columns).text().replace('\r', "")
+}
+
+#[test]
+fn hints_and_options_are_wrapped_but_commands_and_the_last_line_are_not() {
+    let run = || Run::ours(["rm", "key"]).env("NO_COLOR", "1");
+    let text = run().on_xterm_of_width(36).text().replace('\r', "");
+    let expected = "\
+hint: `rm` was a command of API
+  version 2; use `etcdctl del KEY`,
+  or `etcdctl del KEY/ --prefix` for
+  all keys below it
+Error: unknown command \"rm\" for \"etcdctl\"
+";
+    assert!(text.starts_with(expected), "{text}");
+    assert!(run().outcome().said().starts_with(&expected.replace("\n  ", " ")));
+    let options = Run::ours(["options", "--color=never"]).on_xterm_of_width(60).text();
+    assert!(
+        options.contains("--cacert") && options.lines().all(|line| line.len() <= 60),
+        "{options}"
+    );
+}
+
+#[test]
+fn waiting_for_standard_input_is_announced() {
+    let etcd = Etcd::start();
+    for (line, typed, is_announced) in [
+        ("put key", "value\n\u{4}", true),
+        ("txn", "\n\n\n", true),
+        ("txn -i", "\n\n\n", false),
+        ("put key value", "", false),
+    ] {
+        let run = || Run::ours(live::line(&etcd, line)).stdin(typed.as_bytes());
+        let announced = [run().on_xterm(), run().on_terminal()]
+            .map(|outcome| outcome.assert_succeeds().text().contains("from standard input"));
+        assert_eq!(announced, [is_announced, false], "{line}");
+    }
+}
+
+#[test]
+fn doctor_folds_the_steps_that_passed() {
+    let etcd = Etcd::start();
+    let folded = shown(&etcd, "doctor", 100);
+    assert_eq!(folded.matches("\n  ok ").count(), 2, "{folded}");
+    assert!(!folded.contains("TLS"), "{folded}");
+    assert!(shown(&etcd, "doctor --all", 100).contains("\n  ok    tcp "));
+}
+
+#[test]
+fn only_our_own_tables_are_stacked_if_they_are_too_wide() {
+    let etcd = Etcd::start();
+    etcd.put(b"key", b"a value of several words");
+    let stacked = "\
+KEY             key
+CREATEREVISION  2
+MODREVISION     2
+VERSION         1
+VALUE           a value of
+                several words
+LEASE           0
+
+";
+    assert_eq!(shown(&etcd, "get key -w table", 30), stacked);
+    assert!(shown(&etcd, "history key -w table", 30).starts_with("REVISION  2\n"));
+    for (line, columns) in
+        [("get key -w table", 100), ("member list -w table", 30), ("endpoint hashkv -w table", 30)]
+    {
+        assert_eq!(shown(&etcd, line, columns), ours(&etcd, &words(line)).text());
+    }
+}
+
+#[test]
+fn patches_are_escaped_and_colored_only_on_a_terminal() {
+    let etcd = Etcd::start();
+    etcd.put(b"key", b"old\n");
+    etcd.put(b"key", "new\u{202e}\n".as_bytes());
+    for line in ["diff key --rev 2..3", "history key --patch"] {
+        let run = || Run::ours(live::line(&etcd, line));
+        let text = run().on_xterm().text();
+        assert!(
+            text.contains("\u{1b}[31m-old\u{1b}[0m\r\n\u{1b}[32m+new\\xe2\\x80\\xae\u{1b}[0m"),
+            "{text}"
+        );
+        assert!(!shown(&etcd, line, 80).contains(ESCAPE));
+        assert!(!run().env("CLICOLOR_FORCE", "1").outcome().text().contains(ESCAPE));
+    }
+}
+
+#[test]
+fn objects_that_need_the_same_encryption_key_share_a_line() {
+    let etcd = Etcd::start();
+    for name in ["a", "b", "c"] {
+        etcd.put(
+            format!("/registry/secrets/default/{name}").as_bytes(),
+            b"k8s:enc:aescbc:v1:key1:data",
+        );
+    }
+    let line = "kube get secrets -w yaml";
+    let text = shown(&etcd, line, 200);
+    assert!(
+        text.contains("default/a and 2 more are encrypted by aescbc:v1, key \"key1\"\n"),
+        "{text}"
+    );
+    assert_eq!(text.matches("key1").count(), 1, "{text}");
+    assert_eq!(ours(&etcd, &words(line)).said().matches("key1").count(), 3);
+}
+
+#[test]
+fn removing_the_only_member_is_called_that() {
+    let etcd = Etcd::start();
+    let outcome = Run::ours(live::line(&etcd, "member remove default")).stdin(b"n\n").on_xterm();
+    assert!(
+        outcome.status == 1 && outcome.text().contains("this is the only voting member"),
+        "{outcome}"
+    );
 }

@@ -221,7 +221,7 @@ fn only_a_person_is_told_why_the_command_waits() {
                 at(Run::ours, &fake.endpoint(), "get k --command-timeout 1500ms")
                     .env("NO_COLOR", "1")
             };
-            let text = get().on_xterm().text();
+            let text = get().on_xterm_of_width(200).text();
             assert!(
                 text.starts_with(&format!("{}: {cause}; retrying\r\n", fake.endpoint())),
                 "{text}"

@@ -96,7 +96,7 @@ fn on_purpose_only_the_cluster_flag_sends_credentials_to_plain_urls_of_a_tls_clu
     let check_members = |login: &str| {
         let urls = format!("to advertised URLs without TLS, such as {url}");
         for line in TO_MEMBERS {
-            let outcome = command(login, line).stdin(b"n\n").on_xterm();
+            let outcome = command(login, line).stdin(b"n\n").on_xterm_of_width(200);
             assert!(!recorder.got_secret(), "{outcome}");
             // `doctor` has already reached the only member.
             let warnings =

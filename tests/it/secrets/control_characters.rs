@@ -157,7 +157,7 @@ fn members_versions_and_errors_do_not_control_a_terminal() {
     assert_harmless(
         &fake.endpoint(),
         &folder,
-        &["member list", "member remove 1", "move-leader @", "endpoint status", "doctor"],
+        &["member list", "member remove 1", "move-leader @", "endpoint status", "doctor --all"],
     );
 
     let code = tonic::Code::FailedPrecondition;
