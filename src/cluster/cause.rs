@@ -134,7 +134,7 @@ impl Rejection {
                 "if the other members have space too, run `etcdctl alarm disarm`; `etcdctl maintain` checks that first"
             }
             Self::NoSpace { .. } => {
-                "run `etcdctl maintain`: it defragments the members and disarms the alarm; unless Kubernetes compacts the history, add --keep N to keep only the last N revisions"
+                "run `etcdctl maintain`: it defragments the members and disarms the alarm; outside Kubernetes, add --keep 1000 to compact first"
             }
             Self::Compacted { oldest: Some(oldest) } => {
                 return format!("use revision {oldest} or a later one");

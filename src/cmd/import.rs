@@ -26,9 +26,10 @@ use crate::survey::selection::Selection;
 /// requested. A key that is changed by another client meanwhile is not written. After an interruption, the same command
 /// continues.
 ///
-/// To an API server, these are ordinary changes. Objects keep their UIDs and owners, so import what belongs together:
-/// warnings name missing owners and namespaces, addresses that another Service has, and objects that would be deleted or
-/// created twice. Values are written as they are stored; keys to decrypt them are only used for these checks.
+/// The API server and its controllers react to these writes. Objects keep their UIDs and owners, so import what belongs
+/// together: warnings name missing owners and namespaces, addresses that another Service has, and objects that would be
+/// deleted or created twice. Values are written as they are stored; keys to decrypt them are only used for these
+/// checks.
 #[derive(Debug, clap::Args)]
 #[command(
     override_usage = "etcdctl import [flags] FILE",
@@ -46,7 +47,7 @@ pub struct Args {
     /// File to read; - for standard input
     #[arg(value_parser = arg::path())]
     file: Option<PathBuf>,
-    /// The same as FILE
+    /// File to read, instead of FILE
     #[arg(long, help_heading = "Source", value_name = "PATH", value_parser = arg::path())]
     snapshot: Option<PathBuf>,
     /// Revision of a snapshot to read; 0 for the latest
@@ -154,6 +155,7 @@ pub async fn run(args: Args, cx: &mut Context) -> Result<()> {
     let Args { partial, encoding, empty_values, .. } = args;
     let options = Options { partial, encoding, empty_values };
     let opened = if is_stdin {
+        crate::terminal::announce_input("the keys", "end with Ctrl-D");
         OfflineDatabase::read(std::io::stdin().lock(), path, options)?
     } else {
         OfflineDatabase::open_with(path, options)?

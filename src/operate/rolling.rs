@@ -17,6 +17,9 @@ use crate::go::size::bytes;
 /// Data that a defragmentation writes in a second on a common SSD (2.1 GB took 17 to 21 s with etcd 3.4).
 const BYTES_PER_SECOND: u64 = 100_000_000;
 
+/// The reason for skipping a member that does not match the rule, as scripts read it.
+const RULE_MISMATCH: &str = "the rule does not hold";
+
 /// Share of a database, in percent, that must be free if only its quota is the reason to defragment it. Writes keep a
 /// little space free at all times.
 const MIN_FREE_PERCENT: u64 = 5;
@@ -159,12 +162,21 @@ impl<'a> Rolling<'a> {
         }
         let rule = rule.as_ref()?;
         if !rule.holds(sizes) {
-            return Some("the rule does not hold");
+            return Some(RULE_MISMATCH);
         }
         let is_for_quota = !rule.holds(&Sizes { quota: NO_QUOTA, ..*sizes });
         let is_compact = sizes.free() < sizes.size / 100 * MIN_FREE_PERCENT;
         // A full cluster needs even the space in partly filled pages, which counts as in use.
         (is_for_quota && is_compact && !self.is_full).then_some("nothing to free")
+    }
+
+    /// Returns a reason of [`Rolling::skipped`] as it is shown to people.
+    #[must_use]
+    pub fn describe<'r>(&self, reason: &'r str) -> &'r str {
+        match &self.options.rule {
+            Some(rule) if reason == RULE_MISMATCH => rule.describe_mismatch(),
+            _ => reason,
+        }
     }
 
     /// Returns a warning if the defragmentation of a member is expected to outlast a lease.

@@ -303,3 +303,15 @@ fn an_empty_history_names_what_was_searched() {
     ours(&etcd, &words("history pods/ --prefix --rev 2.."))
         .assert_fails(1, "no changes below pods/ since revision 2");
 }
+
+#[test]
+fn a_skipped_member_is_explained_without_knowing_the_default_rule() {
+    let etcd = Etcd::start();
+    for (line, reason) in [
+        ("maintain", "skipped: under 100 MiB free and under 80 % of the quota"),
+        ("maintain --dry-run --rule dbSize>1Gi", "skip: does not match --rule"),
+    ] {
+        let outcome = ours(&etcd, &words(line));
+        assert!(outcome.text().contains(reason), "{outcome}");
+    }
+}

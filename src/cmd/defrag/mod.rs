@@ -142,7 +142,7 @@ async fn defragment_rolling(
         let states = rolling::settled_states(&members, &lock, &options, &mut supervisor).await?;
         let mut rolling = Rolling::new(&members, &lock, &options, &states);
         let done = rolling::run(&mut rolling, states, &mut supervisor, format, cx).await;
-        cx.print(&Reply::Items(report::results(&rolling.turns)))?;
+        cx.print(&Reply::Items(report::results(&rolling)))?;
         if format == Format::Simple {
             output::print_text(&report::summary(&rolling.turns))?;
         }

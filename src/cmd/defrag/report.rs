@@ -61,11 +61,11 @@ pub fn summary(turns: &[Turn]) -> String {
 
 /// Returns the result for each member.
 #[must_use]
-pub fn results(turns: &[Turn]) -> Vec<Vec<Fact>> {
-    turns.iter().map(result).collect()
+pub fn results(rolling: &Rolling<'_>) -> Vec<Vec<Fact>> {
+    rolling.turns.iter().map(|turn| result(turn, rolling)).collect()
 }
 
-fn result(turn: &Turn) -> Vec<Fact> {
+fn result(turn: &Turn, rolling: &Rolling<'_>) -> Vec<Fact> {
     let outcome = match turn.outcome {
         Outcome::Defragmented => "defragmented",
         Outcome::Skipped => "skipped",
@@ -73,7 +73,7 @@ fn result(turn: &Turn) -> Vec<Fact> {
         Outcome::NotStarted => "not started",
     };
     let shown = match turn.outcome {
-        Outcome::Skipped => format!("{outcome}: {}", turn.reason),
+        Outcome::Skipped => format!("{outcome}: {}", rolling.describe(&turn.reason)),
         _ => outcome.to_owned(),
     };
     let after = turn.after.filter(|_| turn.outcome == Outcome::Defragmented);
@@ -101,7 +101,7 @@ pub fn plan(rolling: &Rolling<'_>, states: &[State]) -> Vec<Vec<Fact>> {
         let successor = rolling.successor(turn.member.id, states).filter(|_| leads);
         let skipped = rolling.skipped(&turn.member, &turn.before);
         let (action, shown) = match (skipped, successor) {
-            (Some(reason), _) => ("skip", format!("skip: {reason}")),
+            (Some(reason), _) => ("skip", format!("skip: {}", rolling.describe(reason))),
             (None, Some(to)) => {
                 let to = to.short();
                 ("defragment", format!("transfer leadership to {to}, then defragment"))

@@ -240,7 +240,7 @@ fn space(answers: &Answers, target: &str, cluster: &Cluster<'_>) -> Row {
             return row.remedy(defrag);
         }
         return row.remedy(
-            "delete keys, or increase --quota-backend-bytes of the servers; unless Kubernetes compacts the history, `etcdctl maintain --keep N` keeps only the last N revisions",
+            "delete keys, or increase --quota-backend-bytes of the servers; outside Kubernetes, compact with `etcdctl maintain --keep 1000`",
         );
     }
     if fragmented && size >= FRAGMENTED_BYTES {

@@ -36,7 +36,7 @@ impl Page<'_> {
             let _ = write!(text, "\n{}\n", paragraphs(&description, self.width));
         }
         let examples = examples(self.command).map(|lines| example_section("Examples", &lines));
-        // Who asks about a group looks for its commands first.
+        // The commands of a group matter more than their examples.
         if self.command.has_subcommands() {
             self.sections(&mut text);
             text.extend(examples);

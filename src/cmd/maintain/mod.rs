@@ -20,14 +20,12 @@ use crate::operate::{compaction, gate, rule};
 use crate::output::{self, Format};
 use crate::reply::Reply;
 
-/// Default rule for members to defragment: [`crate::operate::FRAGMENTED_BYTES`], [`crate::operate::FULL_PERCENT`].
-const RULE: &str = "dbSizeFree > 100Mi || dbQuotaUsage > 80%";
-
 /// Compact and defragment a running cluster, and disarm NOSPACE
 ///
-/// Defragments the members that need it, one after another, as `defrag --rolling` does: each only while all others are
-/// healthy and in sync, the leader last. Then disarms NOSPACE alarms where there is space again. The key history is
-/// compacted only with --keep or --keep-for: Kubernetes API servers compact by themselves.
+/// Defragments the members that match --rule, by default those with over 100 MiB free or over 80 % of the quota. It
+/// takes one after another, as `defrag --rolling` does: each only while all others are healthy and in sync, the leader
+/// last. Then disarms NOSPACE alarms where there is space again. The key history is compacted only with --keep or
+/// --keep-for: Kubernetes API servers compact by themselves.
 #[derive(Debug, clap::Args)]
 #[command(
     override_usage = "etcdctl maintain [flags]",
@@ -51,7 +49,7 @@ pub struct Args {
     /// Disarm NOSPACE alarms once there is space [default: true]
     #[arg(long, value_name = "BOOL", hide_possible_values = true, action = clap::ArgAction::Set)]
     disarm: Option<bool>,
-    /// Share of the quota below which there is space
+    /// Disarm only below this share of the quota
     #[arg(long, value_name = "SHARE", default_value = "90%", value_parser = rule::share)]
     disarm_below: f64,
     /// Stop after this time, with exit status 124; 0 for no limit
@@ -98,7 +96,7 @@ impl Args {
         if self.is_etcd_defrag() {
             Defaults { all_members: self.aliases.cluster == Some(true), ..Defaults::ETCD_DEFRAG }
         } else {
-            Defaults { rule: RULE, ..Defaults::ROLLING }
+            Defaults { rule: rule::Rule::DEFAULT, ..Defaults::ROLLING }
         }
     }
 
@@ -181,7 +179,7 @@ impl Job<'_> {
             Ok(())
         };
         let concluded = supervisor.run("checking the alarms", conclude).await;
-        cx.print(&Reply::Report(findings.report(&rolling.turns, options.quota)))?;
+        cx.print(&Reply::Report(findings.report(&rolling, options.quota)))?;
         done.and(concluded)
     }
 

@@ -5,7 +5,7 @@ use crate::error::Error;
 use crate::go::size::bytes;
 use crate::operate::alarms::Alarms;
 use crate::operate::members::State;
-use crate::operate::rolling::{Rolling, Turn};
+use crate::operate::rolling::Rolling;
 use crate::operate::rule::NO_QUOTA;
 use crate::reply::{Fact, Report, Value};
 
@@ -43,7 +43,8 @@ pub struct Findings {
 
 impl Findings {
     /// Returns the output of a run. `quota` overrides that of the members.
-    pub fn report(&self, turns: &[Turn], quota: Option<u64>) -> Report {
+    pub fn report(&self, rolling: &Rolling<'_>, quota: Option<u64>) -> Report {
+        let turns = &rolling.turns;
         let disarmed: Vec<String> =
             self.disarmed.iter().map(|&id| name(id, &self.states)).collect();
         let active = self.alarms.iter().flat_map(|alarms| &alarms.active);
@@ -70,7 +71,7 @@ impl Findings {
                 Fact::hidden("alarms", "Alarms", Value::Texts(active)),
             ],
             name: "members",
-            items: report::results(turns),
+            items: report::results(rolling),
             summary,
         }
     }

@@ -30,6 +30,19 @@ impl Sizes {
 }
 
 impl Rule {
+    /// The default of `maintain`: [`super::FRAGMENTED_BYTES`], [`super::FULL_PERCENT`].
+    pub const DEFAULT: &str = "dbSizeFree > 100Mi || dbQuotaUsage > 80%";
+
+    /// Describes a database that does not match. The default is spelled out, because the user has not written it.
+    #[must_use]
+    pub fn describe_mismatch(&self) -> &'static str {
+        if rule(Self::DEFAULT).is_ok_and(|default| default == self.0) {
+            "under 100 MiB free and under 80 % of the quota"
+        } else {
+            "does not match --rule"
+        }
+    }
+
     /// Parses a rule.
     ///
     /// # Errors

@@ -84,7 +84,8 @@ impl Scene {
                 "server" => self.change_server(&words(text)),
                 "run" => (command, output) = (text, printed(&self.shell(text).outcome())),
                 "terminal" => {
-                    (command, output) = (text, printed(&self.shell(text).stdin(b"n\n").on_xterm()));
+                    (command, output) =
+                        (text, printed(&self.shell(text).stdin(b"n\n").on_xterm_of_width(1000)));
                 }
                 "hint" => {
                     let found = output.lines().find_map(|line| find(text, line));

@@ -129,7 +129,8 @@ fn du_prints_bars_and_a_summary_on_a_terminal() {
     let Some((_folder, file)) = kubernetes() else { return };
     let text = on_snapshot(&file, "du /registry/").on_xterm().text();
     assert!(text.contains("44.7%  ████░░░░░░  /registry/pods/"), "{text}");
-    assert!(text.contains("history: 621 records, 19 of them tombstones"), "{text}");
+    let unwrapped = text.replace("\r\n  ", " ");
+    assert!(unwrapped.contains("history: 621 records, 19 of them tombstones"), "{text}");
     let quiet = on_snapshot(&file, "du /registry/").env("ETCDCTL_HINTS", "off").on_xterm();
     assert!(!quiet.text().contains("tombstones"), "{quiet}");
 }
