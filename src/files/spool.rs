@@ -13,7 +13,7 @@ use super::temporary;
 use crate::error::Error;
 
 /// Number of bytes that are kept in memory.
-const MEMORY_BYTES: usize = 4 << 20;
+const MEMORY_BYTES: usize = 1 << 20;
 
 /// Why a spool had no room. Like the temporary directory, it concerns the whole process.
 static SHORTAGE: OnceLock<String> = OnceLock::new();

@@ -140,7 +140,7 @@ impl Cluster {
             }
             Some("request is too large") => Rejection::TooLarge { size: size() },
             None if status.origin != Origin::Grpc => return None,
-            _ if is_unsupported(status) && self.lists_only_kine().await => Rejection::Kine,
+            _ if is_unsupported(status) && self.lists_only_kine(request).await => Rejection::Kine,
             None if is_unknown_rpc(status) => Rejection::UnknownRpc {
                 name: request.map_or("this", |request| request.path).replace("/etcdserverpb.", ""),
                 version: self.current_status().await.map(|status| status.version),
@@ -154,7 +154,10 @@ impl Cluster {
         })
     }
 
-    async fn lists_only_kine(&self) -> bool {
+    async fn lists_only_kine(&self, failed: Option<&FailedRequest>) -> bool {
+        if failed.is_some_and(|failed| failed.path == Method::MEMBER_LIST.path) {
+            return false;
+        }
         let request = short_request(Method::MEMBER_LIST.path, &MemberListRequest::default());
         let list = Box::pin(response::<MemberListResponse>(&self.channel, &request));
         let list = timeout(DIAGNOSIS_TIMEOUT, list).await.ok().flatten();

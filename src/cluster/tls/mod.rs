@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use rustls::ClientConfig;
 use rustls::client::Resumption;
 use rustls::crypto::CryptoProvider;
-use rustls::pki_types::{CertificateDer, IpAddr, Ipv4Addr, ServerName};
+use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::sign::CertifiedKey;
 
 use crate::error::{Error, Result};
@@ -276,7 +276,8 @@ impl std::fmt::Debug for Tls {
 /// socket, returns an address that no certificate contains, so that only the verification of the name fails.
 #[must_use]
 pub fn server_name(host: &str) -> ServerName<'static> {
+    // From the discard prefix of RFC 6666. Many certificates of etcd do contain 0.0.0.0.
+    const DISCARD: std::net::Ipv6Addr = std::net::Ipv6Addr::new(0x100, 0, 0, 0, 0, 0, 0, 0);
     let host = host.strip_suffix('.').unwrap_or(host);
-    ServerName::try_from(host.to_owned())
-        .unwrap_or(ServerName::IpAddress(IpAddr::V4(Ipv4Addr::from([0, 0, 0, 0]))))
+    ServerName::try_from(host.to_owned()).unwrap_or(ServerName::IpAddress(DISCARD.into()))
 }
