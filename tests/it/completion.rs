@@ -109,7 +109,8 @@ fn formats_are_completed_if_the_command_supports_them() {
     for line in WITH_FORMATS {
         // The hint for an unsupported format lists the others. Every command rejects one of these, except `get`.
         let rejected = ["raw", "fields"].into_iter().find_map(|format| {
-            let line = format!("{line} -w {format} --endpoints 127.0.0.1:1 --dial-timeout 100ms");
+            let line =
+                format!("{line} -w {format} --endpoints 127.0.0.1:1 --command-timeout 300ms");
             let said = run(&line).said();
             let (_, formats) = said.split_once("hint: the formats of this command are ")?;
             Some(formats.lines().next().unwrap_or_default().replace(',', ""))

@@ -399,7 +399,7 @@ fn context_command_can_be_abbreviated_if_no_official_command_matches() {
     user.run("cont l").outcome().assert_prints("  one\n");
     // Abbreviations of official commands keep their meaning.
     let refused = Fake::refusing();
-    let line = format!("compa 1 --endpoints {} --dial-timeout=50ms", refused.endpoint());
+    let line = format!("compa 1 --endpoints {} --command-timeout=300ms", refused.endpoint());
     user.run(&line).outcome().assert_fails(1, "context deadline exceeded");
     assert!(user.run("co list").outcome().said().contains("unknown command \"co\""));
 }

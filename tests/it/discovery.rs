@@ -489,7 +489,7 @@ fn auto_tls_certificate_is_found_in_the_data_directory() {
     let using = format!("using https://127.0.0.1:{port} with the self-signed certificate of ");
     let found = |words: &[&str]| {
         machine.add_process(1, words, &[]);
-        let outcome = machine.run(&["get", "/", "--prefix", "--dial-timeout=100ms"]).outcome();
+        let outcome = machine.run(&["get", "/", "--prefix", "--command-timeout=300ms"]).outcome();
         outcome.said().starts_with(&using)
     };
     // The certificate does not exist.
@@ -533,18 +533,18 @@ fn discovery_never_overrides_flags_or_variables() {
             .run(&[
                 "get",
                 "key",
-                "--dial-timeout=100ms",
+                "--command-timeout=300ms",
                 "--cacert",
                 ca.to_str().expect("the path is UTF-8"),
             ])
             .outcome(),
     );
     assert_no_discovery(
-        machine.run(&["get", "key", "--dial-timeout=100ms", "--no-discovery"]).outcome(),
+        machine.run(&["get", "key", "--command-timeout=300ms", "--no-discovery"]).outcome(),
     );
     assert_no_discovery(
         machine
-            .run(&["get", "key", "--dial-timeout=100ms"])
+            .run(&["get", "key", "--command-timeout=300ms"])
             .env("ETCDCTL_DISCOVERY", "off")
             .outcome(),
     );
@@ -565,7 +565,7 @@ fn unreadable_private_key_is_reported() {
         set_mode(key, 0o000);
     }
     set_mode(&machine.folder.path(""), 0o755);
-    let run = || machine.run(&["get", "/", "--prefix", "--dial-timeout=100ms"]);
+    let run = || machine.run(&["get", "/", "--prefix", "--command-timeout=300ms"]);
     let mut commands = [run(), run().env("ETCDCTL_HINTS", "off")].map(Run::into_command);
     let mut uid = rustix::process::geteuid().as_raw();
     if uid == 0 {

@@ -46,6 +46,14 @@ fn keys_survive_all_writing_commands_when_these_are_interrupted_and_repeated() {
     shell.write_keys(&format!("$e put a/put {MARKER}"));
     shell.write("txn", format!("\nput a/txn {MARKER}\n\n\n"));
     shell.write_keys("$e txn < txn");
+    shell.write_keys(&format!("$e lock {MARKER} true"));
+    let elect = format!("$e elect {MARKER} me");
+    shell.interrupt(&elect, Signal::KILL);
+    for _ in 0..2 {
+        let mut leader = shell.background(&elect);
+        leader.wait_for_lines(2);
+        leader.end_with_signal(Signal::TERM);
+    }
     let expected = shell.pairs();
 
     let context = "$etcdctl context set test --endpoints $endpoint";
@@ -57,6 +65,7 @@ fn keys_survive_all_writing_commands_when_these_are_interrupted_and_repeated() {
     shell.interrupt_file(restore, 4);
     shell.ok(restore);
     shell.refuses(restore, 1, "not empty");
+    shell.write_file("$etcdctl migrate --data-dir data --target-version 3.6 --force");
     shell.write_file("$etcdctl defrag --data-dir data");
     shell.write_file("$e export --snapshot data -o export");
 

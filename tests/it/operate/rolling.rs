@@ -318,9 +318,8 @@ fn a_signal_between_two_members_stops_a_rolling_defrag() {
 fn large_cluster(mebibytes: usize) -> Cluster {
     let cluster = Cluster::start(3);
     let value = vec![b'v'; MEBIBYTE];
-    for number in 0..mebibytes {
-        cluster.members[0].put(format!("large/{number}").as_bytes(), &value);
-    }
+    let pairs = (0..mebibytes).map(|number| (format!("large/{number}").into(), value.clone()));
+    crate::large::store(&cluster.members[0], pairs);
     cluster
 }
 

@@ -151,7 +151,7 @@ fn passwords_in_endpoint_urls_are_redacted() {
         assert!(shown.contains("xxxxx") && !shown.contains("swordfish"), "{shown}");
     }
     let mirror =
-        format!("--endpoints {real} --dial-timeout 100ms make-mirror {}", url("127.0.0.1:1"));
+        format!("--endpoints {real} --command-timeout 300ms make-mirror {}", url("127.0.0.1:1"));
     let outcome = Run::ours(words(&mirror)).outcome();
     assert!(outcome.status != 0 && !outcome.said().contains("swordfish"), "{outcome}");
     for (line, variable) in [("--endpoints", false), ("", true)] {
@@ -247,7 +247,7 @@ fn errors_about_invalid_credentials_do_not_contain_them() {
         for line in
             ["get a", "context list", "context show a", "context use a", "context set a --user x"]
         {
-            let run = Run::ours(words(&format!("{line} --debug --dial-timeout 100ms")));
+            let run = Run::ours(words(&format!("{line} --debug --command-timeout 300ms")));
             let outcome = run.env("XDG_CONFIG_HOME", folder.path("")).outcome();
             assert_no_secrets(&outcome, &SECRETS);
         }
@@ -265,7 +265,7 @@ fn errors_about_invalid_credentials_do_not_contain_them() {
         } else {
             args.push(last);
         }
-        args.extend(["get", "a", "--dial-timeout=100ms"].map(Into::into));
+        args.extend(["get", "a", "--command-timeout=300ms"].map(Into::into));
         let outcome = Run::ours(args).outcome();
         assert!(outcome.status != 0, "{outcome}");
         assert_no_secrets(&outcome, &SECRETS);
@@ -352,7 +352,7 @@ fn private_keys_never_appear_in_any_output() {
             let file = folder.write("key.pem", &text);
             for (cert, key) in [(&cert, &file), (&file, &cert), (&file, &file)] {
                 let args = format!(
-                    "--endpoints {endpoint} --debug --dial-timeout 100ms --cert {} --key {} --cacert {} get a",
+                    "--endpoints {endpoint} --debug --command-timeout 300ms --cert {} --key {} --cacert {} get a",
                     cert.display(),
                     key.display(),
                     file.display()

@@ -88,7 +88,7 @@ fn large_values_are_read_and_sorted_in_bounded_memory() {
     for (line, bytes) in [
         ("get '' --prefix --snapshot db -w raw", COUNT * ((1 << 20) + 8)),
         ("get '' --prefix --snapshot db --keys-only", COUNT * 6),
-        ("get '' --prefix --snapshot db --keys-only --sort-by VALUE --limit 1", 6),
+        ("get '' --prefix --snapshot db --keys-only --sort-by VALUE --order ASCEND --limit 1", 6),
     ] {
         let (output, peak) = run(folder.path(), line);
         assert!(peak > 0 && peak < MEMORY_LIMIT, "{line}: {peak} KiB");

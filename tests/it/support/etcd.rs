@@ -130,6 +130,7 @@ impl Etcd {
         let mut etcd = Self::unstarted(binary, extra, None, Ports::free());
         for _ in 1..ATTEMPTS {
             if etcd.launch() && etcd.wait_until_ready() {
+                etcd.wait_for_versions();
                 return etcd;
             }
             let folder = etcd.fresh_folder();
@@ -332,6 +333,16 @@ impl Etcd {
             sleep(POLL_INTERVAL);
         }
         false
+    }
+
+    /// Waits until a new server has decided its cluster and storage versions, which it does after it is healthy.
+    fn wait_for_versions(&self) {
+        let end = Instant::now() + START_TIMEOUT;
+        let is_open = |page: String| page.contains("not_decided") || page.contains("unknown");
+        while http(self.ports.client, "GET", "/version", "").is_some_and(is_open) {
+            assert!(Instant::now() < end, "{}", self.failure());
+            sleep(POLL_INTERVAL);
+        }
     }
 
     fn is_alive(&mut self) -> bool {
