@@ -323,6 +323,11 @@ fn large_cluster(mebibytes: usize) -> Cluster {
     cluster
 }
 
+/// Returns the messages after the first notices of a wait: on a busy disk, members of a large cluster stall for seconds.
+fn after_waiting(stderr: &str) -> String {
+    stderr.split_inclusive('\n').skip_while(|line| line.starts_with("waiting ")).collect()
+}
+
 /// Returns whether a member is being defragmented.
 fn is_defragmenting(member: &Etcd) -> bool {
     member.metric("etcd_disk_defrag_inflight") == Some(1.0)
@@ -356,7 +361,7 @@ fn rolling_defrag_continues_after_a_lost_connection() {
         "the defragmentation ended before the connection was cut"
     );
     let end = live.end();
-    assert!(end.status == 0 && end.stderr.is_empty(), "{end:?}");
+    assert!(end.status == 0 && after_waiting(&end.stderr).is_empty(), "{end:?}");
     assert!(end.stdout.contains("\"result\":\"defragmented\""), "{end:?}");
 }
 
@@ -372,7 +377,7 @@ fn a_signal_reports_the_member_that_is_still_being_defragmented() {
         "m{first} ({}) continues to defragment by itself\n",
         cluster.members[first].endpoint()
     );
-    assert!(end.stderr.starts_with(&message), "{end:?}");
+    assert!(after_waiting(&end.stderr).starts_with(&message), "{end:?}");
     // The next run waits for the defragmentation.
     let outcome = ours(&cluster, &format!("defrag --rolling --only m{first}")).assert_succeeds();
     assert!(outcome.text().contains("Finished defragmenting"), "{outcome}");
