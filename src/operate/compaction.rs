@@ -67,9 +67,13 @@ pub async fn update_sizes(
     lock: &Lock<'_>,
     gate_timeout: Duration,
 ) -> Result<()> {
-    lock.acquire(gate_timeout).await?;
-    let committed = wait(members, gate_timeout).await;
-    lock.release().await;
-    committed?;
-    wait(members, gate_timeout).await
+    // Twice, because a busy member may still have an old read transaction open, which keeps its pages in use.
+    for _ in 0..2 {
+        lock.acquire(gate_timeout).await?;
+        let committed = wait(members, gate_timeout).await;
+        lock.release().await;
+        committed?;
+        wait(members, gate_timeout).await?;
+    }
+    Ok(())
 }
