@@ -210,7 +210,7 @@ impl TlsCause {
                 "create a new CA, and new certificates with it".to_owned()
             }
             Self::Expired { ca: None, .. } => {
-                "renew it (kubeadm certs renew etcd-server) and restart etcd, or check this machine's clock".to_owned()
+                "renew it (kubeadm certs renew etcd-server), or check this machine's clock".to_owned()
             }
             Self::NotYetValid { .. } => {
                 "check the clock of this machine, and of the one that issued it".to_owned()

@@ -17,7 +17,7 @@ const DAY: i64 = 86_400;
 
 /// Checks the certificate of a server.
 pub fn server(probe: &Probe, now: i64) -> Row {
-    const RENEW_HINT: &str = "renew it (kubeadm certs renew etcd-server) and restart etcd";
+    const RENEW_HINT: &str = "renew it (kubeadm certs renew etcd-server)";
     let (target, attempt) = (probe.endpoint.as_str(), &probe.attempt);
     if probe.tls.is_none() {
         return Row::skip(STEP, target, NO_TLS);

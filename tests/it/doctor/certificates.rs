@@ -41,7 +41,7 @@ fn expired_and_not_yet_valid_certificates_fail_with_their_dates() {
     let endpoint = secure.endpoint();
     let past = "expired on 2001-12-31 00:00:00 UTC, ";
     let report = doctor(&endpoint, &secure.trusting);
-    let hint = "renew it (kubeadm certs renew etcd-server) and restart etcd, or check this machine's clock";
+    let hint = "renew it (kubeadm certs renew etcd-server), or check this machine's clock";
     report.assert_row(
         "tls",
         &endpoint,
