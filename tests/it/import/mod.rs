@@ -280,6 +280,11 @@ fn an_interrupted_import_is_completed_by_the_next_one() {
     run_in(&folder, &etcd, "import all --yes").assert_succeeds();
     let duration = begun.elapsed();
     run_in(&folder, &etcd, "del / --prefix").assert_succeeds();
+    // One interruption does not depend on the clock.
+    let slow =
+        Run::ours(line(&etcd, "import all --yes --max-txn-ops 1")).inside(folder.path()).start();
+    run_in(&folder, &etcd, "wait key / --prefix --exists").assert_succeeds();
+    drop(slow);
     let mut partial = 0;
     for point in 1..=POINTS {
         let mut running = Run::ours(line(&etcd, "import all --yes")).inside(folder.path()).start();

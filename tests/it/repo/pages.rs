@@ -76,7 +76,7 @@ fn links_lead_to_existing_files_and_headings() {
 /// Rows of tables and the output of commands cannot be wrapped.
 #[test]
 fn prose_is_wrapped_at_100_columns() {
-    for page in pages(project()).iter().filter(|page| !page.ends_with("CHANGELOG.md")) {
+    for page in &pages(project()) {
         let content = text(page);
         let long =
             prose(&content).find(|line| !line.starts_with('|') && line.chars().count() > 100);

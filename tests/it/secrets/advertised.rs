@@ -49,6 +49,9 @@ const TO_ENDPOINTS: &[&str] = &[
     "user list",
     "role list",
     "member list",
+    "member promote default --wait",
+    "check perf --prefix a",
+    "check datascale --prefix a",
     "move-leader default",
     "downgrade cancel",
     "endpoint status",
@@ -112,7 +115,10 @@ fn on_purpose_only_the_cluster_flag_sends_credentials_to_plain_urls_of_a_tls_clu
             assert!(recorder.got_secret(), "{outcome}");
         }
     };
-    check_members(TOKEN);
+    // etcd 3.4 rejects an unknown token even while authentication is disabled.
+    if etcd.minor() != "3.4" {
+        check_members(TOKEN);
+    }
     for line in ["user add root:swordfish", "user grant-role root root", "auth enable"] {
         command("", line).outcome().assert_succeeds();
     }

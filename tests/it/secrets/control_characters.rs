@@ -163,7 +163,37 @@ fn members_versions_and_errors_do_not_control_a_terminal() {
     let code = tonic::Code::FailedPrecondition;
     let path = "/etcdserverpb.KV/Range";
     let fake = Fake::rejecting_calls(Rejection { path, code, message: NAME, times: usize::MAX });
-    assert_harmless(&fake.endpoint(), &folder, &["get key", "endpoint health", "maintain"]);
+    assert_harmless(
+        &fake.endpoint(),
+        &folder,
+        &[
+            "get key",
+            "endpoint health",
+            "maintain",
+            "check perf",
+            "check datascale",
+            &format!("make-mirror {}", fake.endpoint()),
+        ],
+    );
+
+    let fake =
+        Fake::rejecting_calls(Rejection { path: "/", code, message: NAME, times: usize::MAX });
+    assert_harmless(
+        &fake.endpoint(),
+        &folder,
+        &[
+            "member promote 1",
+            "snapshot save s.db",
+            "snapshot status @",
+            "snapshot verify @",
+            "snapshot restore @",
+            "alarm list",
+            "auth status",
+            "compaction 1",
+            "defrag",
+            "downgrade cancel",
+        ],
+    );
 }
 
 #[test]
